@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use atropos::base::{Seed, SimDuration, SimTime};
-use atropos::history::{History, Outcome};
+use atropos::history::{Completion, History};
 use atropos::registry;
 use atropos::scenario::{self, Scenario};
 use criterion::measurement::{Measurement, ValueFormatter};
@@ -74,7 +74,7 @@ const PATIENCE: &str = r#"
 fn mean_latency(history: &History) -> u64 {
     let operations = history.operations().expect("a history of our own");
     let time = |index: usize| history.events[index].time.expect("a history of our own has times");
-    let timed = operations.iter().filter(|operation| operation.outcome == Outcome::Ok);
+    let timed = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
     let timed = timed.filter_map(|operation| Some((time(operation.invoked), time(operation.returned?))));
     let latencies = timed.filter(|(from, _)| *from >= WARM_UP).map(|(from, until)| until.since(from));
     let (count, sum) =

@@ -202,11 +202,11 @@ impl Model for JobQueue {
         Value::from(Vec::new())
     }
 
-    fn effect(&self, _: &history::Operation) -> Result<Effect<Value>, String> {
+    fn effect(&self, _: &history::HistoryOperation) -> Result<Effect<Value>, String> {
         Ok(Effect::Compute)
     }
 
-    fn step(&self, jobs: &Value, operation: &history::Operation) -> Option<Value> {
+    fn step(&self, jobs: &Value, operation: &history::HistoryOperation) -> Option<Value> {
         let Value::List(jobs) = jobs else { unreachable!("the state is a list") };
         let mut jobs = jobs.to_vec();
         if operation.f.name() == "add-job" {
@@ -215,7 +215,7 @@ impl Model for JobQueue {
             return Some(jobs.into());
         }
         let first = if jobs.is_empty() { Value::Nil } else { jobs.remove(0) };
-        let is_legal = operation.outcome != history::Outcome::Ok || operation.output == first;
+        let is_legal = operation.outcome != history::Completion::Ok || operation.output == first;
         is_legal.then(|| jobs.into())
     }
 }

@@ -10,7 +10,7 @@ use atropos::concat_slices;
 use atropos::history::{Event, Function, Kind, Value};
 use atropos::monitor::{LogMonitors, RoleMonitors};
 use atropos::prelude::*;
-use atropos::process::{Call, FirstRoleClient, Role, TwoRoles};
+use atropos::process::{Call, FirstRoleClient, RoleConfig, TwoRoles};
 use atropos::protocols::raft::{Raft, RaftConfig};
 use atropos::replication::{KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, SessionId};
 use atropos::run::CHECKS;
@@ -285,8 +285,8 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let ignores_holder = scenario.has_bug("locks/ignores-holder");
     let timeout = scenario.estimate_slow_round_trip() * 4;
     let config = FrontEndConfig { servers, timeout, ignores_holder };
-    let front_end = Role { name: "front ends", nodes: front_ends, config };
-    let server = Role {
+    let front_end = RoleConfig { name: "front ends", nodes: front_ends, config };
+    let server = RoleConfig {
         name: "servers",
         nodes: servers,
         config: RaftConfig { max_sessions: 1_000_000, ..RaftConfig::with_node_count(servers) },

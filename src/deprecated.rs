@@ -1,11 +1,13 @@
 //! Contains deprecated types and functions. A program that uses a deprecated name compiles with a warning.
-//! The modules that defined these names still export them.
+//! The modules that defined these names still export them. Some old names of enums are re-exports without a
+//! warning, because `use Effect::*` does not compile for a type alias.
 
 use crate::base::{Probability, Seed, SimDuration};
-use crate::check::{Budget, CheckInput, ConsistencyReport, Effect, Level, LevelResult, ModelName, Report};
+use crate::check::{Budget, CheckInput, ConsistencyReport, Level, LevelResult, ModelName, Report};
 use crate::engine::{Counters, DiskFaultEffect};
 use crate::faults::{Action, MessageFault};
 use crate::monitor::Monitor;
+pub use crate::network::LinkEffect as Effect;
 use crate::process::{Client, Process};
 use crate::run::{FaultOccurrence, Outcome, Simulation, Watcher};
 use crate::scenario::{ContestantSelection, Scenario};
@@ -29,10 +31,21 @@ pub type Limits = CheckLimits;
 pub type MessageVerb = MessageFault;
 #[deprecated(note = "renamed to ConsistencyPromise")]
 pub type Promise = crate::check::ConsistencyPromise;
+#[deprecated(note = "renamed to RoleConfig")]
+pub type Role<C> = crate::process::RoleConfig<C>;
 #[deprecated(note = "use `RunFunction`")]
 pub type Runner = fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome;
 #[deprecated(note = "renamed to FaultOccurrence")]
 pub type Strike = FaultOccurrence;
+#[deprecated(note = "renamed to LevelViolation")]
+pub type Violation = crate::check::LevelViolation;
+
+pub(crate) mod history {
+    pub use crate::history::Completion as Outcome;
+
+    #[deprecated(note = "renamed to HistoryOperation")]
+    pub type Operation = crate::history::HistoryOperation;
+}
 
 #[deprecated(note = "renamed to find_history_verdict")]
 pub fn decide(case: &CheckInput, budget: &mut Budget) -> Report {
@@ -58,10 +71,10 @@ impl ConsistencyReport {
     }
 }
 
-impl<S> Effect<S> {
+impl<S> crate::check::Effect<S> {
     #[deprecated(note = "renamed to require")]
     pub const fn demand(state: S) -> Self {
-        Effect::require(state)
+        Self::require(state)
     }
 }
 

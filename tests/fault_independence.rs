@@ -10,7 +10,7 @@ use atropos::base::{
 use atropos::clocks::{ClockConfig, DriftRate};
 use atropos::engine::{Counters, Observer, World, WorldConfig};
 use atropos::faults::{Action, ClockChange, Fault, MessageEffect, MessageFault, PartitionShape, When};
-use atropos::network::{Effect, LinkConfig, LossBursts, NetworkConfig};
+use atropos::network::{LinkConfig, LinkEffect, LossBursts, NetworkConfig};
 use atropos::process::{Boot, Context, Process, RequestId};
 use atropos::storage::{DiskConfig, DiskFault};
 
@@ -158,13 +158,13 @@ fn faults() -> Vec<Action> {
     let disks = disk_faults.map(|fault| Action::Disk { ailment: fault, target: target() });
     let half = chance(0.5);
     let effects = [
-        Effect::Clog,
-        Effect::Slow(MS(5)),
-        Effect::Lose(half),
-        Effect::Duplicate(half),
-        Effect::Corrupt(half),
-        Effect::Reorder(half, MS(5)),
-        Effect::Narrow(5_000),
+        LinkEffect::Clog,
+        LinkEffect::Slow(MS(5)),
+        LinkEffect::Lose(half),
+        LinkEffect::Duplicate(half),
+        LinkEffect::Corrupt(half),
+        LinkEffect::Reorder(half, MS(5)),
+        LinkEffect::Narrow(5_000),
     ];
     let links = effects.map(|effect| Action::Links { from: Some(one(0)), to: Some(one(1)), effect });
     let drift = ClockChange::Drift(DriftRate(100_000_000));

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use atropos::history::{Format, History, Kind, Outcome, ReadOptions, read};
+use atropos::history::{Completion, Format, History, Kind, ReadOptions, read};
 
 /// The number of events of each [`Kind`], in the order of `Kind::ALL`.
 fn count_by_kind(history: &History) -> [usize; 4] {
@@ -38,7 +38,7 @@ fn all_formats_parse_to_the_same_operations() {
         });
         found.push(fields.collect::<Vec<_>>());
     }
-    assert_eq!(Outcome::Info, found[0][5].4);
+    assert_eq!(Completion::Info, found[0][5].4);
     // Porcupine's format has different functions, so only processes and outcomes are compared.
     assert!(found.iter().enumerate().all(|(i, fields)| i == 3 || *fields == found[0]), "{found:#?}");
     assert_eq!(

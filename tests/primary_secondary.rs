@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use atropos::base::{Digest, Seed, SimDuration, SimTime};
 use atropos::check::Verdict;
-use atropos::history::{Function, History, Operation, Outcome as OperationOutcome, Value};
+use atropos::history::{Completion, Function, History, HistoryOperation, Value};
 use atropos::registry;
 use atropos::run::{Outcome, TraceLine, Watcher};
 use atropos::scenario::{Scenario, Source, read};
@@ -162,15 +162,14 @@ fn acknowledged(history: &History) -> Vec<(SimTime, bool)> {
     };
     let last_read = |key: &Value| {
         let is_read = |f: &Function| *f == Function::Read;
-        let of_key = |one: &&Operation| is_read(&one.f) && one.key.as_ref() == Some(key);
+        let of_key = |one: &&HistoryOperation| is_read(&one.f) && one.key.as_ref() == Some(key);
         operations
             .iter()
-            .rfind(|one| of_key(one) && one.outcome == OperationOutcome::Ok)
+            .rfind(|one| of_key(one) && one.outcome == Completion::Ok)
             .map(|one| one.output.clone())
     };
     let mut found = Vec::new();
-    for one in operations.iter().filter(|one| one.f == Function::Write && one.outcome == OperationOutcome::Ok)
-    {
+    for one in operations.iter().filter(|one| one.f == Function::Write && one.outcome == Completion::Ok) {
         let key = one.key.as_ref().unwrap();
         // The final read cannot show a value that was overwritten.
         if writes(key) == 1 {

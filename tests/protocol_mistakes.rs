@@ -144,7 +144,7 @@ impl Model for FaultyModel {
     fn initial(&self) -> Value {
         Value::Nil
     }
-    fn effect(&self, _: &history::Operation) -> Result<Effect<Value>, String> {
+    fn effect(&self, _: &history::HistoryOperation) -> Result<Effect<Value>, String> {
         panic!("the model has no rules")
     }
 }

@@ -20,7 +20,7 @@ use std::process::Command;
 use atropos::base::Seed;
 use atropos::check::Verdict;
 use atropos::faults::Action;
-use atropos::network::Effect;
+use atropos::network::LinkEffect;
 use atropos::protocols::raft::TOLERATED_FAULTS;
 use atropos::registry;
 use atropos::report::RunResults;
@@ -81,12 +81,12 @@ fn every_fault_that_raft_tolerates_has_a_scenario() {
                 }
                 Action::Links { effect, .. } => {
                     effects.insert(match effect {
-                        Effect::Clog | Effect::Slow(_) => continue,
-                        Effect::Lose(_) => "loss",
-                        Effect::Duplicate(_) => "duplicate",
-                        Effect::Corrupt(_) => "corrupt",
-                        Effect::Reorder(..) => "reorder",
-                        Effect::Narrow(_) => "bandwidth",
+                        LinkEffect::Clog | LinkEffect::Slow(_) => continue,
+                        LinkEffect::Lose(_) => "loss",
+                        LinkEffect::Duplicate(_) => "duplicate",
+                        LinkEffect::Corrupt(_) => "corrupt",
+                        LinkEffect::Reorder(..) => "reorder",
+                        LinkEffect::Narrow(_) => "bandwidth",
                     });
                 }
                 _ => {}

@@ -6,7 +6,7 @@ use atropos::base::keys::Target;
 use atropos::base::{ClientId, DiskError, Latency, NodeId, Seed, SimDuration, SimTime, Ticket};
 use atropos::engine::{Counters, Happening, Observer, World, WorldConfig};
 use atropos::faults::{Action, Fault, PartitionShape, When};
-use atropos::network::Effect;
+use atropos::network::LinkEffect;
 use atropos::process::{Boot, Context, Process, RequestId};
 
 const MS: fn(u64) -> SimDuration = SimDuration::from_ms;
@@ -123,7 +123,7 @@ fn random_faults_match_configured_rate_and_duration() {
 #[test]
 fn random_faults_draw_independent_random_numbers() {
     let crash = random_fault(Action::Crash(Target::Random), 50, 20);
-    let slow = Action::Links { from: Some(Target::Random), to: None, effect: Effect::Slow(MS(1)) };
+    let slow = Action::Links { from: Some(Target::Random), to: None, effect: LinkEffect::Slow(MS(1)) };
     let (alone, _) = run(vec![crash.clone()], None, 60);
     let (beside, _) = run(vec![crash, random_fault(slow, 30, 30)], None, 60);
     assert!(alone.of_kind("crash").len() > 1_000);

@@ -9,7 +9,7 @@ use atropos::check::Verdict;
 use atropos::engine::{Observer, World, WorldConfig};
 use atropos::history::Kind;
 use atropos::process::{
-    Boot, Call, Context, Either, OutputWrapper, Payload, Process, RequestId, ResponseDestination, Role,
+    Boot, Call, Context, Either, OutputWrapper, Payload, Process, RequestId, ResponseDestination, RoleConfig,
     TwoRoles,
 };
 use atropos::registry::Registry;
@@ -252,9 +252,10 @@ impl Observer<TwoRoles<Caller, Behind>> for Responses {
 }
 
 fn run_three_roles(called_node: NodeId) -> Responses {
-    let role = |name: &'static str, nodes: u32| Role { name, nodes, config: () };
-    let behind = Role { name: "groups", nodes: 5, config: (role("first group", 3), role("second group", 2)) };
-    let config = (Role { name: "callers", nodes: 2, config: called_node }, behind);
+    let role = |name: &'static str, nodes: u32| RoleConfig { name, nodes, config: () };
+    let behind =
+        RoleConfig { name: "groups", nodes: 5, config: (role("first group", 3), role("second group", 2)) };
+    let config = (RoleConfig { name: "callers", nodes: 2, config: called_node }, behind);
     let mut world: World<TwoRoles<Caller, Behind>> =
         World::new(WorldConfig::new(Seed(1), 7), config, Vec::new());
     let mut responses = Responses::default();

@@ -265,9 +265,6 @@ fn glossary_definitions_appear_once() {
     }
 }
 
-/// Existing programs use both types of each name.
-const SHARED_TYPE_NAMES: [&str; 5] = ["Effect", "Operation", "Outcome", "Role", "Violation"];
-
 #[test]
 fn public_types_have_different_names() {
     let mut files: BTreeMap<String, PathBuf> = BTreeMap::new();
@@ -280,7 +277,7 @@ fn public_types_have_different_names() {
             let mut words = line.trim_start().split(|letter: char| !letter.is_alphanumeric());
             let is_type =
                 words.next() == Some("pub") && matches!(words.next(), Some("struct" | "enum" | "trait"));
-            let Some(name) = words.next().filter(|name| is_type && !SHARED_TYPE_NAMES.contains(name)) else {
+            let Some(name) = words.next().filter(|_| is_type) else {
                 continue;
             };
             let other = files.insert(name.to_owned(), path.clone());

@@ -13,7 +13,7 @@ use atropos::check::Verdict;
 use atropos::engine::{Happening, Loss, Observer, World, WorldConfig};
 use atropos::faults::{Action, Fault, PartitionShape, When};
 use atropos::network::topology::{Jitter, LatencySource, Place, Topology, TopologyConfig};
-use atropos::network::{Effect, LinkConfig, LinkOverride, NetworkConfig};
+use atropos::network::{LinkConfig, LinkEffect, LinkOverride, NetworkConfig};
 use atropos::process::{Boot, Context, Process, RequestId};
 use atropos::registry;
 use atropos::run::Outcome;
@@ -201,7 +201,8 @@ fn link_override_takes_precedence_over_topology() {
 
 #[test]
 fn duplicated_messages_keep_the_topology_latency() {
-    let duplicate = Action::Links { from: None, to: None, effect: Effect::Duplicate(Probability::ALWAYS) };
+    let duplicate =
+        Action::Links { from: None, to: None, effect: LinkEffect::Duplicate(Probability::ALWAYS) };
     let network =
         NetworkConfig { topology: Some(uniform_topology(MS(40), Jitter::None)), ..NetworkConfig::default() };
     let (world, watch) = gossip(network, 2, 100, once(duplicate, Some(MS(20))));

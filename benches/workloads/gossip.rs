@@ -9,7 +9,7 @@ use atropos::base::keys::Target;
 use atropos::base::{ClientId, Draw, Latency, NodeId, Probability, Seed, SimDuration, SimTime, Ticket};
 use atropos::engine::{World, WorldConfig};
 use atropos::faults::{Action, Fault, When};
-use atropos::network::{Effect, LinkConfig, LossBursts, NetworkConfig};
+use atropos::network::{LinkConfig, LinkEffect, LossBursts, NetworkConfig};
 use atropos::process::{Boot, Context, DiskError, Payload, Process, RequestId};
 
 /// 16 bytes: the latest state of the sender, and its id.
@@ -116,8 +116,8 @@ pub(crate) fn faulty(nodes: u32) -> World<Gossip> {
         let action = Action::Links { from: node(0), to: node(to), effect };
         Fault { when: When::once(SimTime::ZERO), action, lasts: None, max_down: None }
     };
-    let slow = disturb(1, Effect::Slow(SimDuration::from_ms(5)));
-    let degraded = disturb(2, Effect::Reorder(rare(0.5), SimDuration::from_ms(5)));
+    let slow = disturb(1, LinkEffect::Slow(SimDuration::from_ms(5)));
+    let degraded = disturb(2, LinkEffect::Reorder(rare(0.5), SimDuration::from_ms(5)));
     world_on(links, vec![slow, degraded], nodes, 1)
 }
 

@@ -5,7 +5,7 @@ use std::hash::Hash;
 use super::erased::{ErasedModel, NEW_STATES_MAX, StateStore};
 use super::models::Effect;
 use crate::base::HashTable;
-use crate::history::{Function, Operation, Outcome, Value};
+use crate::history::{Completion, Function, HistoryOperation, Value};
 
 pub(super) type StateId = u32;
 pub(super) const NONE: StateId = u32::MAX;
@@ -33,7 +33,7 @@ enum OperationEffect {
     /// operation, or [`NONE`] for a read.
     Assign { guard: StateId, leaves: StateId },
     /// All operations of the class have the same effect as `operation`.
-    Compute { changes: bool, operation: Operation },
+    Compute { changes: bool, operation: HistoryOperation },
 }
 
 pub(super) const EXPECTED_STATES_MAX: usize = 1024;
@@ -48,7 +48,10 @@ impl Clone for Box<dyn StateStore> {
 
 impl Automaton {
     /// `known` must contain every operation on the object. `None` allows any operation.
-    pub(super) fn new(model: &dyn ErasedModel, known: Option<&mut dyn Iterator<Item = &Operation>>) -> Self {
+    pub(super) fn new(
+        model: &dyn ErasedModel,
+        known: Option<&mut dyn Iterator<Item = &HistoryOperation>>,
+    ) -> Self {
         let expected = known.as_ref().map_or(0, |known| known.size_hint().0.min(EXPECTED_STATES_MAX));
         let mut states = model.create_state_store(known);
         let mut numbering = IdAllocator::new(EXPECTED_STATES_MAX);
@@ -59,11 +62,12 @@ impl Automaton {
     }
 
     /// `seen` is false if the client does not know the result of the operation.
-    pub(super) fn effect_of_operation(&mut self, operation: &Operation, seen: bool) -> EffectId {
-        let outcome = if seen { Outcome::Ok } else { Outcome::Info };
+    pub(super) fn effect_of_operation(&mut self, operation: &HistoryOperation, seen: bool) -> EffectId {
+        let outcome = if seen { Completion::Ok } else { Completion::Info };
         if operation.outcome != outcome || !(seen || operation.output.is_nil()) {
             let output = if seen { operation.output.clone() } else { Value::Nil };
-            return self.effect_of_operation(&Operation { output, outcome, ..operation.clone() }, seen);
+            return self
+                .effect_of_operation(&HistoryOperation { output, outcome, ..operation.clone() }, seen);
         }
         let changes = match self.states.effect(operation, &mut self.numbering) {
             Ok(Effect::Assign { guard, leaves }) => {

@@ -6,21 +6,24 @@ use std::fmt;
 use super::automaton::{EXPECTED_STATES_MAX, IdAllocator, NONE, StateId};
 use super::models::{DataType, Effect, Model};
 use crate::base::HashTable;
-use crate::history::{Operation, Value};
+use crate::history::{HistoryOperation, Value};
 
 /// The maximum number of states that a search creates between two checks of its memory limit.
 pub(super) const NEW_STATES_MAX: usize = 16;
 
 pub(super) trait ErasedModel: Any + Send + Sync {
-    fn key_of_operation<'o>(&self, operation: &'o Operation) -> Option<&'o Value>;
+    fn key_of_operation<'o>(&self, operation: &'o HistoryOperation) -> Option<&'o Value>;
     fn data_type(&self) -> DataType;
-    fn classify_effect(&self, operation: &Operation) -> Result<Effect<()>, String>;
+    fn classify_effect(&self, operation: &HistoryOperation) -> Result<Effect<()>, String>;
 
     /// `origin` is an element of [`HistoryPartition::states`](super::HistoryPartition).
-    fn format_state(&self, origin: u32, operations: &[Operation]) -> String;
+    fn format_state(&self, origin: u32, operations: &[HistoryOperation]) -> String;
 
     /// The store supports only the operations in `known`, or every operation if `known` is `None`.
-    fn create_state_store(&self, known: Option<&mut dyn Iterator<Item = &Operation>>) -> Box<dyn StateStore>;
+    fn create_state_store(
+        &self,
+        known: Option<&mut dyn Iterator<Item = &HistoryOperation>>,
+    ) -> Box<dyn StateStore>;
 }
 
 impl fmt::Debug for dyn ErasedModel {
@@ -34,8 +37,12 @@ pub(super) trait StateStore: Send {
     /// [`StateStore::next_state`] is available only if `stores_states` is true.
     fn add_initial_state(&mut self, stores_states: bool, ids: &mut IdAllocator);
 
-    fn effect(&mut self, operation: &Operation, ids: &mut IdAllocator) -> Result<Effect<StateId>, String>;
-    fn next_state(&mut self, state: StateId, operation: &Operation, ids: &mut IdAllocator) -> StateId;
+    fn effect(
+        &mut self,
+        operation: &HistoryOperation,
+        ids: &mut IdAllocator,
+    ) -> Result<Effect<StateId>, String>;
+    fn next_state(&mut self, state: StateId, operation: &HistoryOperation, ids: &mut IdAllocator) -> StateId;
 
     /// Estimates the memory of the store, including the memory for [`NEW_STATES_MAX`] more states.
     fn memory_bytes(&self) -> usize;
@@ -53,7 +60,7 @@ impl fmt::Debug for dyn StateStore {
 }
 
 impl<M: Model> ErasedModel for M {
-    fn key_of_operation<'o>(&self, operation: &'o Operation) -> Option<&'o Value> {
+    fn key_of_operation<'o>(&self, operation: &'o HistoryOperation) -> Option<&'o Value> {
         Model::find_object(self, operation)
     }
 
@@ -61,11 +68,11 @@ impl<M: Model> ErasedModel for M {
         Model::data_type(self)
     }
 
-    fn classify_effect(&self, operation: &Operation) -> Result<Effect<()>, String> {
+    fn classify_effect(&self, operation: &HistoryOperation) -> Result<Effect<()>, String> {
         Model::classify_effect(self, operation)
     }
 
-    fn format_state(&self, origin: u32, operations: &[Operation]) -> String {
+    fn format_state(&self, origin: u32, operations: &[HistoryOperation]) -> String {
         if origin == NONE {
             return self.initial().to_string();
         }
@@ -76,7 +83,10 @@ impl<M: Model> ErasedModel for M {
         state.map_or(String::new(), |state| state.to_string())
     }
 
-    fn create_state_store(&self, known: Option<&mut dyn Iterator<Item = &Operation>>) -> Box<dyn StateStore> {
+    fn create_state_store(
+        &self,
+        known: Option<&mut dyn Iterator<Item = &HistoryOperation>>,
+    ) -> Box<dyn StateStore> {
         let count = known.as_ref().map_or(0, |operations| operations.size_hint().0.min(EXPECTED_STATES_MAX));
         let model = known.map_or_else(|| self.clone(), |known| self.simplify_for_history(known));
         Box::new(ModelStateStore { model, stored: None, bytes: 0, numbers: HashTable::with_capacity(count) })
@@ -112,11 +122,15 @@ impl<M: Model> StateStore for ModelStateStore<M> {
         self.assign_state_id(self.model.initial(), ids);
     }
 
-    fn effect(&mut self, operation: &Operation, ids: &mut IdAllocator) -> Result<Effect<StateId>, String> {
+    fn effect(
+        &mut self,
+        operation: &HistoryOperation,
+        ids: &mut IdAllocator,
+    ) -> Result<Effect<StateId>, String> {
         Ok(self.model.effect(operation)?.map_states(|state| self.assign_state_id(state, ids)))
     }
 
-    fn next_state(&mut self, state: StateId, operation: &Operation, ids: &mut IdAllocator) -> StateId {
+    fn next_state(&mut self, state: StateId, operation: &HistoryOperation, ids: &mut IdAllocator) -> StateId {
         let Some(stored) = &self.stored else { unreachable!("a step needs a stored state") };
         let after = self.model.step(&stored[state as usize], operation);
         after.map_or(NONE, |after| self.assign_state_id(after, ids))

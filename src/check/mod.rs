@@ -25,9 +25,9 @@ mod tests;
 
 pub use budget::Budget;
 pub use levels::{
-    ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, LinearizableWritesCheck, Measure,
-    Outage, Quantiles, SequentialConsistencyCheck, StaleRead, Staleness, StalenessBounds, Violation,
-    WeakLevelChecker,
+    ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, LevelViolation,
+    LinearizableWritesCheck, Measure, Outage, Quantiles, SequentialConsistencyCheck, StaleRead, Staleness,
+    StalenessBounds, WeakLevelChecker,
 };
 pub use models::{
     ConsensusObject, Counter, DataType, Effect, ElementList, FencedLock, FencedLockState, FifoQueue, Kv,
@@ -40,7 +40,7 @@ pub use partition_check::{ImpossibleOperation, PerObjectCheck, PerObjectResult, 
 pub use report::{Report, ReportedOperation, Verdict, ViolationExplanation};
 
 #[allow(deprecated)]
-pub use crate::deprecated::{Case, Promise, decide};
+pub use crate::deprecated::{Case, Promise, Violation, decide};
 use crate::history::{History, HistoryError};
 
 /// Checks whether `history` is linearizable for `model`.

@@ -20,7 +20,7 @@ use super::linearizability::{CacheEntry, PendingSetId, SearchCache};
 use super::models::{Effect, Model};
 use super::{Budget, ReportedOperation, Verdict};
 use crate::base::HashTable;
-use crate::history::{Event, HistoryError, Kind, Operation, Outcome, SourceMap, Value};
+use crate::history::{Completion, Event, HistoryError, HistoryOperation, Kind, SourceMap, Value};
 
 /// A search configuration needs about 100 bytes.
 const CONFIGURATIONS_MAX: usize = 1 << 20;
@@ -44,7 +44,7 @@ struct ObjectChecker {
     /// Unchecked events: `(call, None)` for a call, and `(call, Some(return))` for a return.
     waiting: VecDeque<(usize, Option<usize>)>,
     /// Maps the call of each unfinished operation to the operation and its index in [`SearchConfigurations::open`].
-    operations: HashTable<usize, (Operation, Option<usize>)>,
+    operations: HashTable<usize, (HistoryOperation, Option<usize>)>,
     is_violated: bool,
 }
 
@@ -102,7 +102,7 @@ impl Online {
     }
 
     fn add_operation_call(&mut self, event: &Event, index: usize) -> Result<usize, String> {
-        let operation = Operation::from_invocation(event, index);
+        let operation = HistoryOperation::from_invocation(event, index);
         let (key, next) = (self.model.key_of_operation(&operation).cloned(), self.objects.len());
         let place = *self.places.get_or_insert_with(key, || next);
         if place == next {
@@ -166,12 +166,12 @@ impl ObjectChecker {
             }
         } else if model.classify_effect(operation) != Ok(Effect::NOTHING) {
             match operation.outcome {
-                Outcome::Ok => *slot = Some(self.configurations.add_open_operation(operation)?),
-                Outcome::Info => self.configurations.add_crashed_operation(operation),
-                Outcome::Fail => {}
+                Completion::Ok => *slot = Some(self.configurations.add_open_operation(operation)?),
+                Completion::Info => self.configurations.add_crashed_operation(operation),
+                Completion::Fail => {}
             }
         }
-        if returned.is_some() || operation.outcome != Outcome::Ok {
+        if returned.is_some() || operation.outcome != Completion::Ok {
             self.operations.remove(&call);
         }
         Some(None)
@@ -190,7 +190,7 @@ struct SearchConfiguration {
 
 struct CrashedOperations {
     class: EffectId,
-    operation: Operation,
+    operation: HistoryOperation,
     count: u32,
 }
 
@@ -200,7 +200,7 @@ struct SearchConfigurations {
     automaton: Automaton,
     configurations: Vec<SearchConfiguration>,
     cache: SearchCache,
-    open: Vec<Option<(EffectId, Operation)>>,
+    open: Vec<Option<(EffectId, HistoryOperation)>>,
     crashed: Vec<CrashedOperations>,
     count_max: usize,
     bytes_max: u64,
@@ -216,7 +216,7 @@ impl SearchConfigurations {
     }
 
     /// Returns the index of the operation in `open`, or `None` if too many operations are open.
-    fn add_open_operation(&mut self, operation: &Operation) -> Option<usize> {
+    fn add_open_operation(&mut self, operation: &HistoryOperation) -> Option<usize> {
         let class = self.automaton.effect_of_operation(operation, true);
         let slot = self.open.iter().position(Option::is_none).unwrap_or(self.open.len());
         if slot == OPEN_OPERATIONS_MAX {
@@ -231,7 +231,7 @@ impl SearchConfigurations {
         Some(slot)
     }
 
-    fn add_crashed_operation(&mut self, operation: &Operation) {
+    fn add_crashed_operation(&mut self, operation: &HistoryOperation) {
         let class = self.automaton.effect_of_operation(operation, false);
         match self.crashed.iter_mut().find(|crashed| crashed.class == class) {
             _ if self.automaton.is_read_only_operation(class) => {}

@@ -12,7 +12,9 @@ use super::refutation::{self, ImpossibleResults};
 use super::report::{self, Report, ReportedOperation, ViolationExplanation};
 use super::{ImpossibleOperation, PerObjectResult};
 use crate::base::{HashTable, keys::shorten_text};
-use crate::history::{Function, History, HistoryError, Operation, Outcome, OutcomeCounts, SourceMap, Value};
+use crate::history::{
+    Completion, Function, History, HistoryError, HistoryOperation, OutcomeCounts, SourceMap, Value,
+};
 
 /// The guard `COMPUTED_GUARD` means that [`Model::step`] decides whether the operation is legal.
 pub(super) const COMPUTED_GUARD: StateId = u32::MAX - 1;
@@ -51,7 +53,7 @@ pub struct CheckInput {
     pub counts: OutcomeCounts,
     /// False if every order of the operations is legal.
     pub has_constraints: bool,
-    pub(super) operations: Vec<Operation>,
+    pub(super) operations: Vec<HistoryOperation>,
     pub(super) model: Arc<dyn ErasedModel>,
     pub(super) origin: SourceMap,
     refutations: OnceLock<ImpossibleResults>,
@@ -67,11 +69,12 @@ impl CheckInput {
 
     pub(super) fn split_by_object(
         history: &History,
-        operations: Vec<Operation>,
+        operations: Vec<HistoryOperation>,
         model: Arc<dyn ErasedModel>,
         may_continue: &dyn Fn() -> bool,
     ) -> Result<Self, HistoryError> {
-        let error = |operation: &Operation, message| history.create_error_at(operation.invoked, message);
+        let error =
+            |operation: &HistoryOperation, message| history.create_error_at(operation.invoked, message);
         let is_too_long = history.events.len() >= COMPUTED_GUARD as usize / 2;
         if let Some(last) = operations.last().filter(|_| is_too_long) {
             return Err(error(last, "a history can have at most 2 billion events".into()));
@@ -85,7 +88,7 @@ impl CheckInput {
             splitter.add_operation(index as u32, operation).map_err(|message| error(operation, message))?;
         }
         let (partitions, counts, has_constraints) = if is_interrupted {
-            (Vec::new(), Outcome::count_by_outcome(&operations), true)
+            (Vec::new(), Completion::count_by_outcome(&operations), true)
         } else {
             splitter.finish_history_partitions(history.events.len())
         };
@@ -139,14 +142,15 @@ impl CheckInput {
         let cause = cause.flatten().map(|operation| &self.operations[operation as usize]);
         let operation = &self.operations[operation];
         let earlier = self.operations.partition_point(|other| Some(other.invoked) < operation.returned);
-        let is_on_key = |other: &&Operation| self.model.key_of_operation(other) == partition.key.as_ref();
+        let is_on_key =
+            |other: &&HistoryOperation| self.model.key_of_operation(other) == partition.key.as_ref();
         let operations = self.operations[..earlier].iter().filter(is_on_key);
         let picture = report::draw_operation_timeline(operations, operation, cause, &self.origin);
         let states = states.iter().map(|&state| shorten_text(self.format_state(partition, state))).collect();
         ViolationExplanation { is_first, possible_before, reason, states, picture }
     }
 
-    pub fn operations(&self) -> &[Operation] {
+    pub fn operations(&self) -> &[HistoryOperation] {
         &self.operations
     }
 
@@ -223,20 +227,20 @@ impl<'m> HistorySplitter<'m> {
         }
     }
 
-    fn add_operation(&mut self, index: u32, operation: &Operation) -> Result<(), String> {
+    fn add_operation(&mut self, index: u32, operation: &HistoryOperation) -> Result<(), String> {
         let key =
             if self.is_register { operation.key.as_ref() } else { self.model.key_of_operation(operation) };
         let place = self.find_partition_index(key);
         match operation.outcome {
-            Outcome::Ok => self.counts.ok += 1,
-            Outcome::Info => self.counts.info += 1,
-            Outcome::Fail => {
+            Completion::Ok => self.counts.ok += 1,
+            Completion::Info => self.counts.info += 1,
+            Completion::Fail => {
                 self.counts.fail += 1;
                 return self.model.classify_effect(operation).map(drop);
             }
         }
         let create_entry = |guard, leaves| {
-            let returned = operation.returned.filter(|_| operation.outcome == Outcome::Ok);
+            let returned = operation.returned.filter(|_| operation.outcome == Completion::Ok);
             let (call, ret) = (operation.invoked as u32, returned.map_or(NEVER, |at| at as u32));
             OperationEntry { call, ret, guard, leaves, source: index }
         };
@@ -328,9 +332,9 @@ impl<'m> HistorySplitter<'m> {
 
 /// Returns the integer that the operation reads or writes. The `bool` is true for a write.
 #[inline]
-fn parse_register_access(operation: &Operation) -> Option<(i64, bool)> {
+fn parse_register_access(operation: &HistoryOperation) -> Option<(i64, bool)> {
     match (&operation.f, &operation.input, &operation.output) {
-        (Function::Read, _, Value::Int(read)) if operation.outcome == Outcome::Ok => Some((*read, false)),
+        (Function::Read, _, Value::Int(read)) if operation.outcome == Completion::Ok => Some((*read, false)),
         (Function::Write, Value::Int(written), _) => Some((*written, true)),
         _ => None,
     }

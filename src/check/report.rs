@@ -4,7 +4,9 @@ use std::fmt;
 
 use super::PerObjectResult;
 use crate::base::keys::{choices, shorten_text};
-use crate::history::{EventPosition, Function, Operation, Outcome, OutcomeCounts, SourceMap, Text, Value};
+use crate::history::{
+    Completion, EventPosition, Function, HistoryOperation, OutcomeCounts, SourceMap, Text, Value,
+};
 
 choices! {
     #[derive(Hash, Default)]
@@ -120,8 +122,11 @@ impl Report {
 }
 
 impl ReportedOperation {
-    pub(super) fn create_reported_operation(operation: &Operation, origin: &SourceMap) -> Option<Self> {
-        let Operation { process, f, key, input, output, returned, .. } = operation.clone();
+    pub(super) fn create_reported_operation(
+        operation: &HistoryOperation,
+        origin: &SourceMap,
+    ) -> Option<Self> {
+        let HistoryOperation { process, f, key, input, output, returned, .. } = operation.clone();
         let value = match f.name() {
             "read" | "txn" | "propose" if !output.is_nil() => output,
             _ if input.is_nil() => output,
@@ -157,9 +162,9 @@ const STEP: usize = 3;
 /// process 2  read -> 1                 |--|  <- impossible
 /// ```
 pub(super) fn draw_operation_timeline<'o>(
-    operations: impl Iterator<Item = &'o Operation>,
-    impossible: &'o Operation,
-    cause: Option<&'o Operation>,
+    operations: impl Iterator<Item = &'o HistoryOperation>,
+    impossible: &'o HistoryOperation,
+    cause: Option<&'o HistoryOperation>,
     origin: &SourceMap,
 ) -> String {
     let rows = choose_timeline_operations(operations, impossible, cause);
@@ -180,24 +185,24 @@ pub(super) fn draw_operation_timeline<'o>(
 }
 
 /// The timeline shows the return of an operation only if the operation succeeded.
-fn find_return_event(operation: &Operation) -> Option<usize> {
-    operation.returned.filter(|_| operation.outcome == Outcome::Ok)
+fn find_return_event(operation: &HistoryOperation) -> Option<usize> {
+    operation.returned.filter(|_| operation.outcome == Completion::Ok)
 }
 
 /// The timeline always shows `cause`, and the last write of the value that `impossible` returned.
 fn choose_timeline_operations<'o>(
-    operations: impl Iterator<Item = &'o Operation>,
-    impossible: &'o Operation,
-    cause: Option<&'o Operation>,
-) -> Vec<&'o Operation> {
+    operations: impl Iterator<Item = &'o HistoryOperation>,
+    impossible: &'o HistoryOperation,
+    cause: Option<&'o HistoryOperation>,
+) -> Vec<&'o HistoryOperation> {
     let end = find_return_event(impossible).unwrap_or(usize::MAX);
-    let time = |row: &Operation| (find_return_event(row).unwrap_or(row.invoked), row.invoked);
+    let time = |row: &HistoryOperation| (find_return_event(row).unwrap_or(row.invoked), row.invoked);
     // Contains the latest operations, sorted by time.
-    let mut latest: Vec<&Operation> = Vec::new();
+    let mut latest: Vec<&HistoryOperation> = Vec::new();
     let mut writer = None;
     for row in operations {
         let is_read = row.input.is_nil();
-        let is_omitted = row.outcome == Outcome::Fail || row.outcome == Outcome::Info && is_read;
+        let is_omitted = row.outcome == Completion::Fail || row.outcome == Completion::Info && is_read;
         if is_omitted || row.invoked >= end || row.invoked == impossible.invoked {
             continue;
         }
@@ -219,11 +224,11 @@ fn choose_timeline_operations<'o>(
     rows
 }
 
-fn format_timeline_label(operation: &Operation, origin: &SourceMap) -> String {
-    let Operation { f, input, output, outcome, .. } = operation;
+fn format_timeline_label(operation: &HistoryOperation, origin: &SourceMap) -> String {
+    let HistoryOperation { f, input, output, outcome, .. } = operation;
     let (process, f) = (origin.describe_process(operation.process), shorten_text(f));
     let value = match outcome {
-        Outcome::Info => format!("{} ?", input.to_short_text()),
+        Completion::Info => format!("{} ?", input.to_short_text()),
         _ if operation.f == Function::Read || input.is_nil() => format!("-> {}", output.to_short_text()),
         _ => input.to_short_text(),
     };

@@ -9,7 +9,7 @@ use super::results_folder::EarlierRun;
 use super::{CommandContext, ExitCode};
 use crate::base::{Seed, SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::history::Operation;
+use crate::history::HistoryOperation;
 use crate::report::palette::{BAD, style_text};
 use crate::report::{RunResults, format_failed_checks, format_panic_summary, summary, summary_line};
 use crate::run::{LIVENESS, Outcome, TraceLine};
@@ -21,7 +21,7 @@ use crate::sweep::{
 
 pub(super) struct FinishedRun {
     pub(super) outcome: Outcome,
-    pub(super) operations: Vec<Operation>,
+    pub(super) operations: Vec<HistoryOperation>,
     pub(super) results: RunResults,
     pub(super) trail: Vec<u8>,
     pub(super) mismatch: Option<RunDifference>,

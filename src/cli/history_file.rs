@@ -11,8 +11,8 @@ use super::{CommandError, Result};
 use crate::base::{SimDuration, decode_text};
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
-    Event, Format, History, HistoryError, JsonLines, KeyDetection, Kind, Operation, Outcome, ReaderConfig,
-    read_history_with_config, shorten_text,
+    Completion, Event, Format, History, HistoryError, HistoryOperation, JsonLines, KeyDetection, Kind,
+    ReaderConfig, read_history_with_config, shorten_text,
 };
 use crate::report::summary_line::pluralize;
 
@@ -149,7 +149,7 @@ pub(super) fn suggest_models(mut error: HistoryError, history: &History, model: 
 /// A value that was read, but never written, may be the initial value.
 pub(super) fn suggest_initial_value(
     first: &ReportedOperation,
-    operations: &[Operation],
+    operations: &[HistoryOperation],
     Specification { model, initial, .. }: &Specification,
 ) -> Option<String> {
     let has_values = matches!(model, ModelName::Register | ModelName::CasRegister | ModelName::Kv);
@@ -164,8 +164,8 @@ pub(super) fn suggest_initial_value(
     };
     let earlier = operations.iter().take_while(|operation| Some(operation.invoked) < impossible.returned);
     let mut earlier = earlier.filter(|one| one.key == impossible.key && one.invoked != impossible.invoked);
-    let is_contradiction = |operation: &Operation| {
-        let is_ok = operation.outcome == Outcome::Ok;
+    let is_contradiction = |operation: &HistoryOperation| {
+        let is_ok = operation.outcome == Completion::Ok;
         if operation.f.is_read() {
             return is_ok && operation.returned < impossible.returned && operation.output != *value;
         }

@@ -8,7 +8,7 @@ use anstream::adapter::strip_str;
 use super::*;
 use crate::base::Seed;
 use crate::check::{Effect, Model};
-use crate::history::{Operation, Value};
+use crate::history::{HistoryOperation, Value};
 use crate::registry;
 use crate::run::{Outcome, Watcher};
 use crate::scenario::Scenario;
@@ -86,7 +86,7 @@ impl Model for Maximum {
         Value::Int(0)
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<Value>, String> {
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<Value>, String> {
         match operation.f.name() {
             "offer" => Ok(Effect::Compute),
             "read" => Ok(Effect::require(operation.output.clone())),
@@ -94,7 +94,7 @@ impl Model for Maximum {
         }
     }
 
-    fn step(&self, state: &Value, operation: &Operation) -> Option<Value> {
+    fn step(&self, state: &Value, operation: &HistoryOperation) -> Option<Value> {
         Some(state.clone().max(operation.input.clone()))
     }
 }

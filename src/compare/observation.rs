@@ -7,7 +7,7 @@
 use super::statistics::BetterDirection::{self, Less, More};
 use crate::base::{ClientId, Seed, SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::history::{History, Operation, Outcome as OperationOutcome};
+use crate::history::{Completion, History, HistoryOperation};
 use crate::run::{FaultOccurrence, Outcome};
 use crate::scenario::Scenario;
 
@@ -78,7 +78,12 @@ pub struct OperationTiming {
 }
 
 impl Observation {
-    pub fn new(scenario: &Scenario, run: Outcome, operations: &[Operation], failure: Option<String>) -> Self {
+    pub fn new(
+        scenario: &Scenario,
+        run: Outcome,
+        operations: &[HistoryOperation],
+        failure: Option<String>,
+    ) -> Self {
         let end = SimTime::ZERO + scenario.duration;
         let mut observation = Observation {
             seed: run.seed,
@@ -101,7 +106,12 @@ impl Observation {
         self.values[measure as usize] = value.into();
     }
 
-    fn add_operation_timings(&mut self, scenario: &Scenario, history: &History, operations: &[Operation]) {
+    fn add_operation_timings(
+        &mut self,
+        scenario: &Scenario,
+        history: &History,
+        operations: &[HistoryOperation],
+    ) {
         let mut client_regions = Vec::new();
         if let Some(topology) = &scenario.network.topology {
             let clients = (0..scenario.clients.clients).map(ClientId);
@@ -112,12 +122,12 @@ impl Observation {
         let tenth = SimDuration::from_ns(end.since(begin).as_ns() / 10);
         let time = |index: usize| history.events[index].time;
         let mut timed_out = 0;
-        for operation in operations.iter().filter(|operation| operation.outcome != OperationOutcome::Fail) {
+        for operation in operations.iter().filter(|operation| operation.outcome != Completion::Fail) {
             let Some(began) = time(operation.invoked).filter(|began| *began >= begin) else { continue };
             // Unanswered operations from the last moments of a run are ignored.
             let is_unanswered = end.since(began) > scenario.clients.retry.min(tenth);
             let Some(ended) = operation.returned.map_or(is_unanswered.then_some(end), time) else { continue };
-            timed_out += u64::from(operation.outcome == OperationOutcome::Info);
+            timed_out += u64::from(operation.outcome == Completion::Info);
             let kind = intern_string(operation.f.name(), &mut self.kinds);
             // All process numbers of a client have the same remainder modulo the number of clients.
             let client = operation.process.checked_rem(client_regions.len() as u64).unwrap_or(0);
@@ -139,9 +149,9 @@ impl Observation {
         }
     }
 
-    fn measure_run(&mut self, scenario: &Scenario, outcome: &Outcome, operations: &[Operation]) {
+    fn measure_run(&mut self, scenario: &Scenario, outcome: &Outcome, operations: &[HistoryOperation]) {
         let time = |index: usize| outcome.history.events[index].time.unwrap_or_default();
-        let ok = operations.iter().filter(|operation| operation.outcome == OperationOutcome::Ok);
+        let ok = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
         let ok: Vec<_> = ok.filter_map(|one| Some((time(one.invoked), time(one.returned?)))).collect();
         let mut ends: Vec<SimTime> = ok.iter().map(|(_, ended)| *ended).collect();
         ends.sort_unstable();

@@ -195,11 +195,7 @@ impl<P: Process> EngineState<P> {
         if let Some(why) = delivery.loss {
             return self.report_lost_message(link, event.kind(), why, observer);
         }
-        increase_counter(&mut self.counters.messages_queued, u64::from(delivery.is_queued));
-        increase_counter(&mut self.counters.messages_reordered, u64::from(delivery.is_reordered));
-        increase_counter(&mut self.counters.messages_slowed, u64::from(delivery.is_slowed));
-        increase_counter(&mut self.counters.messages_degraded, u64::from(delivery.is_degraded));
-        increase_counter(&mut self.counters.messages_duplicated, u64::from(delivery.is_duplicated));
+        self.counters.count_link_effects(&delivery);
         match effect {
             None => {}
             Some(MessageEffect::Drop) => {

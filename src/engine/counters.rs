@@ -1,6 +1,6 @@
 //! Counts the events and the faults of a run.
 
-use crate::network::Loss;
+use crate::network::{Delivery, Loss};
 
 /// Describes a counter of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -159,6 +159,15 @@ impl Counters {
     /// Returns the value of the counter `name`.
     pub fn get(&self, name: &str) -> Option<u64> {
         self.all().find(|(counter, _)| counter.names.contains(&name)).map(|(_, value)| value)
+    }
+
+    #[inline(always)]
+    pub(super) fn count_link_effects(&mut self, delivery: &Delivery) {
+        increase_counter(&mut self.messages_queued, u64::from(delivery.is_queued));
+        increase_counter(&mut self.messages_reordered, u64::from(delivery.is_reordered));
+        increase_counter(&mut self.messages_slowed, u64::from(delivery.is_slowed));
+        increase_counter(&mut self.messages_degraded, u64::from(delivery.is_degraded));
+        increase_counter(&mut self.messages_duplicated, u64::from(delivery.is_duplicated));
     }
 
     pub(super) fn count_lost_message(&mut self, why: Loss) {

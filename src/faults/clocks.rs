@@ -3,7 +3,8 @@
 use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{Action, COMMON, FOR, FaultKind, OPTIONAL_FOR, TARGET, TIME, parse_target, require_single_key};
 use crate::base::keys::{Key, KeyKind, SettingValue, Target};
-use crate::clocks::{ClockChange, DriftRate, MAX_DRIFT_PPM};
+use crate::clocks::ClockChange::{Ahead, Back, Drift, Stop};
+use crate::clocks::{DriftRate, MAX_DRIFT_PPM};
 
 pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
@@ -13,9 +14,10 @@ pub(super) const KINDS: &[FaultKind] = &[
               because a replaced leader can return stale values.",
         keys: &[TARGET, AHEAD, BACK],
         forms: &[&["target", "ahead"], &["target", "back"]],
+        matches: |action| matches!(action, Action::Clock { change: Ahead(_) | Back(_), .. }),
         parse: Some(|table| {
-            let ahead = table.duration("ahead").map(|by| ("ahead", ClockChange::Ahead(by)));
-            let back = table.duration("back").map(|by| ("back", ClockChange::Back(by)));
+            let ahead = table.duration("ahead").map(|by| ("ahead", Ahead(by)));
+            let back = table.duration("back").map(|by| ("back", Back(by)));
             let set = [ahead, back].into_iter().flatten();
             let change = require_single_key(set, "ahead", "this needs exactly one of `ahead` and `back`")?;
             Ok(Action::Clock { target: parse_target(table), change })
@@ -33,8 +35,9 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Makes a node's clock run too fast or too slow, and therefore also the node's timers.",
         keys: &[TARGET, FAST, SLOW, OPTIONAL_FOR],
         forms: &[&["target", "fast"], &["target", "slow"]],
+        matches: |action| matches!(action, Action::Clock { change: Drift(_), .. }),
         parse: Some(|table| {
-            let drift = |key, ppb| Some((key, ClockChange::Drift(DriftRate(table.count(key)? as i64 * ppb))));
+            let drift = |key, ppb| Some((key, Drift(DriftRate(table.count(key)? as i64 * ppb))));
             let set = [drift("fast", 1_000), drift("slow", -1_000)].into_iter().flatten();
             let change = require_single_key(set, "fast", "this needs exactly one of `fast` and `slow`")?;
             Ok(Action::Clock { target: parse_target(table), change })
@@ -67,7 +70,8 @@ pub(super) const KINDS: &[FaultKind] = &[
               replaced leader can return stale values.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
-        parse: Some(|table| Ok(Action::Clock { target: parse_target(table), change: ClockChange::Stop })),
+        matches: |action| matches!(action, Action::Clock { change: Stop, .. }),
+        parse: Some(|table| Ok(Action::Clock { target: parse_target(table), change: Stop })),
         counter: Some("clocks_stopped"),
         generators: &[FaultGenerator::new(29, ClusterRequirement::Nodes(1), |draw| {
             draw.add_repeated_fault(300.0, 5_000.0).set_random_target("target");

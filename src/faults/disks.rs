@@ -12,6 +12,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Stalls a node's disk. No sync completes until the fault ends.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
+        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Stalled, .. }),
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Stalled, table))),
         counter: Some("syncs_stalled"),
         generators: &[FaultGenerator::new(21, ClusterRequirement::Nodes(1), add_random_disk_fault)],
@@ -23,6 +24,7 @@ pub(super) const KINDS: &[FaultKind] = &[
               `factor`, or adds `by` to the duration.",
         keys: &[TARGET, FACTOR, BY, FOR],
         forms: &[&["target", "for", "factor"], &["target", "for", "by"]],
+        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Slow { .. }, .. }),
         parse: Some(|table| {
             let (factor, by) = match (table.count("factor"), table.duration("by")) {
                 (Some(factor), None) => (factor, SimDuration::ZERO),
@@ -44,6 +46,7 @@ pub(super) const KINDS: &[FaultKind] = &[
               lose the writes of that sync.",
         keys: &[TARGET, COUNT],
         forms: &[&["target"]],
+        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::FailsSyncs(_), .. }),
         parse: Some(|table| {
             Ok(create_disk_fault(DiskFault::FailsSyncs(table.count("count").unwrap_or(1)), table))
         }),
@@ -64,6 +67,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Makes a node's disk reject writes until the fault ends. The node gets an error for each write.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
+        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Full, .. }),
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Full, table))),
         counter: Some("writes_refused"),
         generators: &[FaultGenerator::new(24, ClusterRequirement::Nodes(1), add_random_disk_fault)],
@@ -75,6 +79,7 @@ pub(super) const KINDS: &[FaultKind] = &[
               its next start.",
         keys: &[TARGET],
         forms: &[&["target"]],
+        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Rots, .. }),
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Rots, table))),
         counter: Some("records_rotted"),
         probability: Some(ProbabilitySetting { section: "disk", counter: "records_rotted" }),
@@ -93,6 +98,7 @@ pub(super) const KINDS: &[FaultKind] = &[
               writes of these syncs, unless a real sync has followed.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
+        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Lies, .. }),
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Lies, table))),
         counter: Some("writes_forgotten"),
         is_tolerated: false,

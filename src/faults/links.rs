@@ -4,7 +4,7 @@ use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{Action, COMMON, FOR, FaultKind, OPTIONAL_FOR, TIME, require_single_key};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, keys};
 use crate::concat_slices;
-use crate::network::Effect;
+use crate::network::LinkEffect;
 
 pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
@@ -13,7 +13,8 @@ pub(super) const KINDS: &[FaultKind] = &[
               arrive in order.",
         keys: concat_slices![LINK_ENDS, &[FOR]],
         forms: &[&["for"]],
-        parse: Some(|table| Ok(create_link_fault(Effect::Clog, table))),
+        matches: |action| matches!(action, Action::Links { effect: LinkEffect::Clog, .. }),
+        parse: Some(|table| Ok(create_link_fault(LinkEffect::Clog, table))),
         counter: Some("messages_clogged"),
         generators: &[FaultGenerator::new(5, ClusterRequirement::Nodes(2), |draw| {
             draw.add_repeated_fault(100.0, 3_000.0).set_random_fault_duration(20.0, 2_000.0);
@@ -27,8 +28,9 @@ pub(super) const KINDS: &[FaultKind] = &[
         keys: concat_slices![LINK_ENDS, &[BY, OPTIONAL_FOR]],
         forms: &[&["by"]],
         is_time_optional: true,
+        matches: |action| matches!(action, Action::Links { effect: LinkEffect::Slow(_), .. }),
         parse: Some(|table| {
-            Ok(create_link_fault(Effect::Slow(table.duration("by").unwrap_or_default()), table))
+            Ok(create_link_fault(LinkEffect::Slow(table.duration("by").unwrap_or_default()), table))
         }),
         counter: Some("messages_slowed"),
         generators: &[FaultGenerator::new(6, ClusterRequirement::Nodes(2), |draw| {
@@ -45,6 +47,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         keys: concat_slices![IMPAIRMENTS, LINK_ENDS, &[OPTIONAL_FOR]],
         forms: &[&["loss"], &["duplicate"], &["corrupt"], &["reorder", "reorder_by"], &["bandwidth"]],
         is_time_optional: true,
+        matches: is_link_impairment,
         parse: Some(|table| Ok(create_link_fault(parse_link_impairment(table)?, table))),
         counter: Some("messages_degraded"),
         generators: &[FaultGenerator::new(7, ClusterRequirement::Nodes(2), |draw| {
@@ -88,24 +91,32 @@ const IMPAIRMENTS: &[Key] = keys! {
     bandwidth = None, KeyKind::count(1..=1_000_000_000_000, "bytes per second");
 };
 
-fn create_link_fault(effect: Effect, table: &Settings) -> Action {
+fn create_link_fault(effect: LinkEffect, table: &Settings) -> Action {
     Action::Links { from: table.target("from"), to: table.target("to"), effect }
 }
 
+fn is_link_impairment(action: &Action) -> bool {
+    use LinkEffect::{Corrupt, Duplicate, Lose, Narrow, Reorder};
+    matches!(
+        action,
+        Action::Links { effect: Lose(_) | Duplicate(_) | Corrupt(_) | Reorder(..) | Narrow(_), .. }
+    )
+}
+
 /// One `degrade` fault cannot combine loss and corruption, because both would increase the same counter.
-fn parse_link_impairment(table: &Settings) -> Result<Effect, KeyProblem> {
+fn parse_link_impairment(table: &Settings) -> Result<LinkEffect, KeyProblem> {
     let reorder = match (table.probability("reorder"), table.duration("reorder_by")) {
-        (Some(chance), Some(by)) => Some(Effect::Reorder(chance, by)),
+        (Some(chance), Some(by)) => Some(LinkEffect::Reorder(chance, by)),
         (None, None) => None,
         (Some(_), None) => return Err(KeyProblem::new("reorder_by", "`reorder` needs `reorder_by`")),
         (None, Some(_)) => return Err(KeyProblem::new("reorder", "`reorder_by` needs `reorder`")),
     };
     let effects = [
-        ("loss", table.probability("loss").map(Effect::Lose)),
-        ("duplicate", table.probability("duplicate").map(Effect::Duplicate)),
-        ("corrupt", table.probability("corrupt").map(Effect::Corrupt)),
+        ("loss", table.probability("loss").map(LinkEffect::Lose)),
+        ("duplicate", table.probability("duplicate").map(LinkEffect::Duplicate)),
+        ("corrupt", table.probability("corrupt").map(LinkEffect::Corrupt)),
         ("reorder", reorder),
-        ("bandwidth", table.count("bandwidth").map(Effect::Narrow)),
+        ("bandwidth", table.count("bandwidth").map(LinkEffect::Narrow)),
     ];
     let set = effects.into_iter().filter_map(|(key, effect)| Some((key, effect?)));
     let one = "a `degrade` needs exactly one of `loss`, `duplicate`, `corrupt`, `reorder` and `bandwidth`";

@@ -75,6 +75,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Drops selected messages.",
         keys: SELECTION,
         is_time_optional: true,
+        matches: |action| find_message_effect(action) == Some(MessageEffect::Drop),
         parse: Some(|table| Ok(create_message_fault(MessageEffect::Drop, table))),
         counter: Some("messages_dropped"),
         generators: &[FaultGenerator::new(8, ClusterRequirement::Nodes(1), add_random_message_fault)],
@@ -86,6 +87,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         keys: concat_slices![SELECTION, &[BY]],
         forms: &[&["by"]],
         is_time_optional: true,
+        matches: |action| matches!(find_message_effect(action), Some(MessageEffect::Delay(_))),
         parse: Some(|table| {
             Ok(create_message_fault(MessageEffect::Delay(table.duration("by").unwrap_or_default()), table))
         }),
@@ -111,6 +113,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Delivers selected messages twice.",
         keys: SELECTION,
         is_time_optional: true,
+        matches: |action| find_message_effect(action) == Some(MessageEffect::Duplicate),
         parse: Some(|table| Ok(create_message_fault(MessageEffect::Duplicate, table))),
         counter: Some("messages_repeated"),
         probability: Some(ProbabilitySetting { section: "network", counter: "messages_duplicated" }),
@@ -190,6 +193,14 @@ fn create_message_fault(effect: MessageEffect, table: &Settings) -> Action {
         return Action::Messages(fault);
     }
     Action::TargetedMessages(TargetedMessageFault { from, to, ..fault.into() })
+}
+
+fn find_message_effect(action: &Action) -> Option<MessageEffect> {
+    match action {
+        Action::Messages(MessageFault { effect, .. })
+        | Action::TargetedMessages(TargetedMessageFault { effect, .. }) => Some(*effect),
+        _ => None,
+    }
 }
 
 fn add_random_message_fault(draw: &mut SettingsSampler<'_>) {

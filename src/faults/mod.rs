@@ -42,6 +42,8 @@ pub struct FaultKind {
     pub forms: &'static [&'static [&'static str]],
     /// If true, a fault without a time occurs at the start of the run.
     pub is_time_optional: bool,
+    /// Returns true for the actions that `parse` creates.
+    matches: fn(&Action) -> bool,
     parse: Option<ActionParser>,
     /// Name of the counter for the effects of scheduled faults.
     pub counter: Option<&'static str>,
@@ -67,6 +69,7 @@ const COMMON: FaultKind = FaultKind {
     keys: &[],
     forms: &[&[]],
     is_time_optional: false,
+    matches: |_| false,
     parse: None,
     counter: None,
     probability: None,

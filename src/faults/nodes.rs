@@ -11,6 +11,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Crashes a node. The node loses its memory and a random part of its unsynced writes.",
         keys: &[TARGET, OPTIONAL_FOR, MAX_DOWN],
         forms: &[&["target"]],
+        matches: |action| matches!(action, Action::Crash(_)),
         parse: Some(|table| Ok(Action::Crash(parse_target(table)))),
         counter: Some("crashes"),
         generators: &[
@@ -48,6 +49,7 @@ pub(super) const KINDS: &[FaultKind] = &[
             target = None, KeyKind::Target;
         },
         forms: &[&["target"]],
+        matches: |action| matches!(action, Action::Restart(_)),
         parse: Some(|table| Ok(Action::Restart(parse_target(table)))),
         counter: Some("restarts_struck"),
         ..COMMON
@@ -57,6 +59,7 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Pauses a node. Messages to the paused node wait, and its timers fire late.",
         keys: &[TARGET, FOR, MAX_DOWN],
         forms: &[&["target", "for"]],
+        matches: |action| matches!(action, Action::Pause(_)),
         parse: Some(|table| Ok(Action::Pause(parse_target(table)))),
         counter: Some("pauses"),
         generators: &[FaultGenerator::new(16, ClusterRequirement::Nodes(1), |draw| {
@@ -71,6 +74,7 @@ pub(super) const KINDS: &[FaultKind] = &[
               and then runs for the duration `up`.",
         keys: &[TARGET, TIMES, DOWN_FOR, UP, MAX_DOWN],
         forms: &[&["target", "for"]],
+        matches: |action| matches!(action, Action::CrashLoop { .. }),
         parse: Some(|table| {
             let times = table.count("times").unwrap_or(3);
             Ok(Action::CrashLoop { target: parse_target(table), times, up: parse_uptime(table) })
@@ -89,6 +93,7 @@ pub(super) const KINDS: &[FaultKind] = &[
               runs for the duration `up` before the next node crashes. By default, all nodes are targets.",
         keys: &[TARGET, DOWN_FOR, UP, MAX_DOWN],
         forms: &[&["for"]],
+        matches: |action| matches!(action, Action::RollingRestart { .. }),
         parse: Some(|table| {
             Ok(Action::RollingRestart { target: parse_target(table), up: parse_uptime(table) })
         }),
@@ -105,6 +110,7 @@ pub(super) const KINDS: &[FaultKind] = &[
               its previous disk is missing.",
         keys: &[TARGET, REPLACED_AFTER, MAX_DOWN],
         forms: &[&["target"]],
+        matches: |action| matches!(action, Action::Replace(_)),
         parse: Some(|table| Ok(Action::Replace(parse_target(table)))),
         counter: Some("disks_lost"),
         generators: &[FaultGenerator::new(18, ClusterRequirement::Nodes(3), |draw| {
@@ -119,6 +125,7 @@ pub(super) const KINDS: &[FaultKind] = &[
               further events wait.",
         keys: &[TARGET, SERVICE_TIME, FOR],
         forms: &[&["target", "service_time", "for"]],
+        matches: |action| matches!(action, Action::SlowNode { .. }),
         parse: Some(|table| {
             let service_time = table.duration("service_time").unwrap_or_default();
             Ok(Action::SlowNode { target: parse_target(table), service_time })
@@ -138,6 +145,7 @@ pub(super) const ADMIN: FaultKind = FaultKind {
     doc: "Sends an admin command of the protocol to a node.",
     keys: &[TARGET, COMMAND],
     forms: &[&["target", "command"]],
+    matches: |action| matches!(action, Action::Admin { .. }),
     parse: Some(|table| {
         let command = table.text("command").unwrap_or_default();
         Ok(Action::Admin { command, target: parse_target(table) })

@@ -61,6 +61,7 @@ pub(super) const KINDS: &[FaultKind] = &[
             &["mesh"],
             &["random"],
         ],
+        matches: |action| matches!(action, Action::Partition(_)),
         parse: Some(|table| Ok(Action::Partition(parse_partition_shape(table)?))),
         // A partition without traffic between its sides has no effect.
         counter: Some("messages_blocked"),
@@ -79,6 +80,7 @@ pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "heal",
         doc: "Ends all partitions.",
+        matches: |action| matches!(action, Action::Heal),
         parse: Some(|_| Ok(Action::Heal)),
         counter: Some("heals_struck"),
         ..COMMON

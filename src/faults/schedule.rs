@@ -6,7 +6,7 @@ use super::partitions::explain_ineffective_partition;
 use super::{ClockChange, KINDS, MessageEffect, MessageFault, PartitionShape, TargetedMessageFault};
 use crate::base::keys::{KeyProblem, Settings, Target};
 use crate::base::{Draw, Latency, NodeId, Probability, SimDuration, SimTime};
-use crate::network::Effect;
+use crate::network::LinkEffect;
 use crate::storage::DiskFault;
 
 /// In new programs, use [`Fault::new`] instead of a literal with all fields.
@@ -53,7 +53,7 @@ pub enum Action {
     Partition(PartitionShape),
     Heal,
     Clock { target: Target, change: ClockChange },
-    Links { from: Option<Target>, to: Option<Target>, effect: Effect },
+    Links { from: Option<Target>, to: Option<Target>, effect: LinkEffect },
     Messages(MessageFault),
     TargetedMessages(TargetedMessageFault),
     Admin { command: String, target: Target },
@@ -136,11 +136,10 @@ impl Fault {
         let end = last + once;
         Some(match &self.action {
             // A slow link may deliver its last message after the end of the fault.
-            Action::Links { effect: Effect::Slow(by) | Effect::Reorder(_, by), .. } => last + lasts? + *by,
-            Action::Links { .. } => last + lasts?,
+            Action::Links { effect, .. } => last + lasts? + effect.max_added_latency(),
             // A slow node may handle its last event after the end of the fault.
             Action::SlowNode { service_time, .. } => last + lasts? + *service_time,
-            Action::Disk { ailment: DiskFault::Slow { factor, by }, .. } => end + max_sync * *factor + *by,
+            Action::Disk { ailment, .. } => end + ailment.max_effect_after_end(max_sync),
             Action::CrashLoop { times, up, .. } => last + (once + *up) * *times,
             Action::RollingRestart { up, .. } => last + (once + *up) * u64::from(nodes),
             Action::Messages(MessageFault { count, effect, .. })
@@ -213,36 +212,7 @@ impl When {
 
 impl Action {
     pub fn kind(&self) -> &'static str {
-        match self {
-            Action::Crash(_) => "crash",
-            Action::Restart(_) => "restart",
-            Action::Pause(_) => "pause",
-            Action::Replace(_) => "replace",
-            Action::CrashLoop { .. } => "crash_loop",
-            Action::RollingRestart { .. } => "rolling_restart",
-            Action::SlowNode { .. } => "slow_node",
-            Action::Disk { ailment: DiskFault::Stalled, .. } => "stall_disk",
-            Action::Disk { ailment: DiskFault::Slow { .. }, .. } => "slow_disk",
-            Action::Disk { ailment: DiskFault::FailsSyncs(_), .. } => "fail_sync",
-            Action::Disk { ailment: DiskFault::Lies, .. } => "lying_disk",
-            Action::Disk { ailment: DiskFault::Full, .. } => "full_disk",
-            Action::Disk { ailment: DiskFault::Rots, .. } => "bit_rot",
-            Action::Partition(_) => "partition",
-            Action::Heal => "heal",
-            Action::Links { effect: Effect::Clog, .. } => "clog",
-            Action::Links { effect: Effect::Slow(_), .. } => "slow_link",
-            Action::Links { .. } => "degrade",
-            Action::Messages(MessageFault { effect, .. })
-            | Action::TargetedMessages(TargetedMessageFault { effect, .. }) => match effect {
-                MessageEffect::Drop => "drop",
-                MessageEffect::Delay(_) => "delay",
-                MessageEffect::Duplicate => "duplicate",
-            },
-            Action::Clock { change: ClockChange::Ahead(_) | ClockChange::Back(_), .. } => "step_clock",
-            Action::Clock { change: ClockChange::Drift(_), .. } => "drift_clock",
-            Action::Clock { change: ClockChange::Stop, .. } => "stop_clock",
-            Action::Admin { .. } => "admin",
-        }
+        KINDS.iter().find(|kind| (kind.matches)(self)).expect("every action has a `FaultKind`").name
     }
 
     pub fn target(&self) -> Option<&Target> {
@@ -307,7 +277,10 @@ impl Action {
 
     /// [`DamagedDisks`](super::DamagedDisks) limits faults that damage durable data.
     pub fn damages_durable_data(&self) -> bool {
-        matches!(self, Action::Replace(_) | Action::Disk { ailment: DiskFault::Lies | DiskFault::Rots, .. })
+        match self {
+            Action::Disk { ailment, .. } => ailment.damages_durable_data(),
+            other => matches!(other, Action::Replace(_)),
+        }
     }
 }
 
@@ -353,7 +326,7 @@ mod tests {
     #[test]
     fn fault_ends_after_its_last_effect() {
         let up = SimDuration::from_secs(1);
-        let slow = Action::Links { from: None, to: None, effect: Effect::Slow(up) };
+        let slow = Action::Links { from: None, to: None, effect: LinkEffect::Slow(up) };
         let slow_disk =
             Action::Disk { ailment: DiskFault::Slow { factor: 1, by: up }, target: Target::Leader };
         for (action, lasts, over) in [

@@ -6,18 +6,51 @@
 use std::collections::BTreeSet;
 
 use super::{FaultKind, KINDS, clocks, disks, links, messages, moments, nodes};
-use crate::base::keys::{AdminCommand, REORDERED_MESSAGES, SettingValue, Settings, Target, Variation};
+use crate::base::keys::{
+    AdminCommand, KeyKind, REORDERED_MESSAGES, ScenarioItem, Section, SettingValue, Settings, Target,
+    Variation, settings,
+};
 use crate::base::{Draw, Latency, NodeId, Probability, RandomStream, RandomStreamId, Seed, SimDuration};
 
+pub const SECTION: Section = Section {
+    name: "swarm",
+    doc: "Swarm testing: each seed adds different random faults, and varies the latency of messages and \
+          syncs. The settings and faults of the scenario file stay in effect.",
+    keys: SwarmSettings::KEYS,
+};
+
+settings! {
+    /// The keys of `[swarm]`.
+    #[derive(Clone, PartialEq, Debug)]
+    pub struct SwarmSettings {
+        /// Probability that a seed selects a given kind of fault. If `kinds` is set, the default probability
+        /// is 0.5. If neither `chance` nor `kinds` is set, swarm testing is off.
+        pub chance: Option<Probability> = None;
+        /// Maximum strength of faults, by default 1. For each kind of fault, a seed selects a random strength
+        /// between 10 % and 100 % of `strength`.
+        pub strength: f64 = const { 1.0 }, KeyKind::Float { min: 0.01, max: 1.0 };
+        /// Kinds of fault that swarm testing can inject, by default all kinds that the protocol tolerates.
+        pub kinds: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::SwarmFault);
+        /// Probability that a seed injects additional faults at critical moments, such as the election of a
+        /// leader. By default, faults occur only at random times.
+        pub moment_chance as moments: Probability = Probability::NEVER;
+        /// If true, each seed also varies settings of the protocol. Each setting remains unchanged in about
+        /// half of the seeds. The default is true.
+        pub varies_protocol as settings: bool = const { true };
+        /// If true, each seed also varies the operations, pauses and retry interval of the clients. Swarm
+        /// testing does not change keys that the scenario sets in `[clients]`. The default is true.
+        pub varies_clients as clients: bool = const { true };
+    }
+    pub fn from_settings(settings: &Settings) -> Self;
+}
+
+/// Draws the faults and settings of each seed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Swarm {
+    pub settings: SwarmSettings,
     /// Probability that a seed uses a fault generator.
     pub chance: Probability,
-    /// Maximum strength of random faults, between 0 and 1.
-    pub strength: f64,
     pub kinds: Vec<&'static str>,
-    /// If true, some seeds omit a whole group of faults, such as all disk faults.
-    pub omits_groups: bool,
     pub nodes: u32,
     pub commands: &'static [AdminCommand],
     /// Kinds of message that often reveal bugs if they arrive late.
@@ -25,9 +58,6 @@ pub struct Swarm {
     /// All kinds of message that nodes and clients send.
     pub message_kinds: &'static [&'static str],
     pub variations: &'static [Variation],
-    pub clients: bool,
-    /// Probability that a seed has faults at critical moments.
-    pub moment_chance: Probability,
     /// The critical moments of the protocol. Random faults occur more often at the first moments in the list.
     pub moments: Vec<&'static str>,
 }
@@ -95,7 +125,7 @@ fn list_fault_generators() -> Vec<(&'static FaultKind, &'static FaultGenerator)>
     generators
 }
 
-/// A seed omits each group of faults with the probability 1/3.
+/// Unless the scenario sets `kinds`, a seed omits each group of faults with the probability 1/3.
 fn list_fault_groups() -> [Vec<&'static str>; 3] {
     let list_fault_names = |kinds: &[FaultKind]| kinds.iter().map(|kind| kind.name).collect::<Vec<_>>();
     [
@@ -133,7 +163,7 @@ impl Swarm {
 
     pub fn selects_faults_at_moments(&self, seed: Seed) -> bool {
         let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(MOMENTS));
-        stream.chance(self.moment_chance) && !self.moments.is_empty()
+        stream.chance(self.settings.moment_chance) && !self.moments.is_empty()
     }
 
     fn list_usable_fault_generators(&self) -> Vec<(&'static FaultKind, &'static FaultGenerator)> {
@@ -157,7 +187,7 @@ impl Swarm {
         let (mut excluded, mut settings) = (Vec::new(), Vec::new());
         let mut group_stream = stream(OMITTED_GROUPS);
         for group in list_fault_groups() {
-            if group_stream.below(3) == 0 && self.omits_groups {
+            if group_stream.below(3) == 0 && self.settings.kinds.is_none() {
                 excluded.extend(group);
             }
         }
@@ -186,7 +216,7 @@ impl Swarm {
         sampler.select_section(|drawn| &mut drawn.disk).set_random_latency("sync", baseline.sync, 0.2, 20.0);
         let is_fifo = sampler.flip_coin() || selection.excluded.contains(&REORDERED_MESSAGES);
         sampler.select_section(|drawn| &mut drawn.network).set_toml_key("fifo", SettingValue::Bool(is_fifo));
-        if self.clients {
+        if self.settings.varies_clients {
             generate_client_settings(&mut SettingsSampler::new(stream(CLIENTS), self, &mut drawn), baseline);
         }
         for (variation, value) in selection.settings.iter().copied() {
@@ -195,14 +225,14 @@ impl Swarm {
         for (kind, generator) in self.list_usable_fault_generators() {
             let mut sampler = SettingsSampler::new(stream(generator.stream), self, &mut drawn);
             let is_selected = sampler.stream.chance(self.chance);
-            sampler.strength = sampler.sample_log_uniform(0.1, 1.0) * self.strength;
+            sampler.strength = sampler.sample_log_uniform(0.1, 1.0) * self.settings.strength;
             sampler.kind = kind.name;
             if is_selected && !selection.excluded.contains(&kind.name) {
                 (generator.draw)(&mut sampler);
             }
         }
         let mut sampler = SettingsSampler::new(stream(MOMENTS), self, &mut drawn);
-        if sampler.stream.chance(self.moment_chance) {
+        if sampler.stream.chance(self.settings.moment_chance) {
             moments::add_faults_at_critical_moments(&mut sampler, |kind| {
                 // Without the fault `admin`, the random settings of a seed may not support admin commands.
                 let is_selected = kind != nodes::ADMIN.name || selection.kinds.contains(&kind);
@@ -507,19 +537,20 @@ mod tests {
         ScenarioSettings { protocol: &NOTHING, latency: &MS, sync: &MS, clients: 8, timeout, think: true }
     }
 
+    fn create_default_settings() -> SwarmSettings {
+        SwarmSettings::from_settings(&Settings::default())
+    }
+
     fn create_swarm(nodes: u32, kinds: &[&'static str], chance: f64) -> Swarm {
         Swarm {
             chance: Probability::new(chance).unwrap(),
-            strength: 1.0,
+            settings: SwarmSettings { kinds: Some(Vec::new()), ..create_default_settings() },
             kinds: kinds.to_vec(),
-            omits_groups: false,
             nodes,
             commands: COMMANDS,
             stragglers: &["Vote"],
             message_kinds: &["RequestVote", "Vote"],
             variations: &[],
-            clients: true,
-            moment_chance: Probability::NEVER,
             moments: vec!["elected", "voted"],
         }
     }
@@ -624,7 +655,8 @@ mod tests {
     #[test]
     fn fault_probabilities_are_proportional_to_strength() {
         let loss = |strength| {
-            let swarm = Swarm { strength, ..create_swarm(5, &["loss"], 1.0) };
+            let mut swarm = create_swarm(5, &["loss"], 1.0);
+            swarm.settings.strength = strength;
             let shares = (0..500).map(|seed| {
                 let drawn = swarm.generate_random_settings(Seed(seed), &create_scenario_settings());
                 drawn.network.probability("loss").unwrap().as_f64()
@@ -637,7 +669,8 @@ mod tests {
 
     #[test]
     fn each_group_of_faults_is_absent_from_a_third_of_the_seeds() {
-        let swarm = Swarm { omits_groups: true, ..create_swarm(5, &list_fault_names(), 1.0) };
+        let swarm =
+            Swarm { settings: create_default_settings(), ..create_swarm(5, &list_fault_names(), 1.0) };
         let seeds: Vec<Vec<&str>> = (0..3_000).map(|seed| swarm.select_fault_kinds(Seed(seed))).collect();
         for group in list_fault_groups() {
             let without = seeds.iter().filter(|kinds| !kinds.contains(&group[0])).count();

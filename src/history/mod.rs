@@ -12,13 +12,16 @@ mod place;
 mod value;
 
 pub use crate::base::keys::shorten_text;
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::deprecated::history::{Operation, Outcome};
 pub use event::{Event, FormatAssumptions, Function, History, Kind, OutcomeCounts, Recorder};
 pub(crate) use format::write_edn_for_checkers;
 pub use format::{
     DecreasingTimeStats, Format, JsonLines, KeyDetection, ReadOptions, ReaderConfig, read,
     read_history_with_config, read_jsonl, write_edn, write_jsonl,
 };
-pub use operation::{Operation, Outcome};
+pub use operation::{Completion, HistoryOperation};
 pub(crate) use place::suggest_valid_names;
 pub use place::{EventPosition, HistoryError, SourceMap, find_similar_name};
 pub use value::{List, Map, Text, Value};

@@ -4,14 +4,14 @@ use super::{Event, Function, History, HistoryError, Kind, OutcomeCounts, Value, 
 use crate::base::HashTable;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Outcome {
+pub enum Completion {
     Ok,
     Fail,
     Info,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Operation {
+pub struct HistoryOperation {
     pub process: u64,
     pub f: Function,
     pub key: Option<Value>,
@@ -21,20 +21,20 @@ pub struct Operation {
     /// `invoked` and `returned` are indices into [`History::events`].
     pub invoked: usize,
     pub returned: Option<usize>,
-    pub outcome: Outcome,
+    pub outcome: Completion,
 }
 
-impl Outcome {
-    pub fn count_by_outcome(operations: &[Operation]) -> OutcomeCounts {
+impl Completion {
+    pub fn count_by_outcome(operations: &[HistoryOperation]) -> OutcomeCounts {
         let of = |outcome| operations.iter().filter(|operation| operation.outcome == outcome).count() as u64;
-        OutcomeCounts { ok: of(Outcome::Ok), fail: of(Outcome::Fail), info: of(Outcome::Info) }
+        OutcomeCounts { ok: of(Completion::Ok), fail: of(Completion::Fail), info: of(Completion::Info) }
     }
 }
 
 impl History {
     /// Returns the operations in the order of their invocations.
-    pub fn operations(&self) -> Result<Vec<Operation>, HistoryError> {
-        let mut operations: Vec<Operation> = Vec::with_capacity(self.events.len() / 2);
+    pub fn operations(&self) -> Result<Vec<HistoryOperation>, HistoryError> {
+        let mut operations: Vec<HistoryOperation> = Vec::with_capacity(self.events.len() / 2);
         let mut open_operations =
             OpenOperations { vector_end: self.events.len() as u64, ..OpenOperations::default() };
         for (index, event) in self.events.iter().enumerate() {
@@ -50,7 +50,7 @@ impl History {
                     let line = self.origin.find_file_position(before.invoked);
                     return Err(error(format!("invokes `{f}` while its `{old}` of {line} has not returned")));
                 }
-                operations.push(Operation::from_invocation(event, index));
+                operations.push(HistoryOperation::from_invocation(event, index));
                 continue;
             }
             let Some(invoked) = open.take() else {
@@ -92,11 +92,11 @@ impl OpenOperations {
     }
 }
 
-impl Operation {
-    pub fn from_invocation(event: &Event, index: usize) -> Operation {
+impl HistoryOperation {
+    pub fn from_invocation(event: &Event, index: usize) -> HistoryOperation {
         let (f, key, input) = (event.f.clone(), event.key.clone(), event.value.clone());
-        let (process, output, outcome) = (event.process, Value::Nil, Outcome::Info);
-        Operation { process, f, key, input, output, invoked: index, returned: None, outcome }
+        let (process, output, outcome) = (event.process, Value::Nil, Completion::Info);
+        HistoryOperation { process, f, key, input, output, invoked: index, returned: None, outcome }
     }
 
     pub fn set_completion(&mut self, event: &Event, index: usize) -> Result<(), String> {
@@ -111,11 +111,11 @@ impl Operation {
         }
         self.returned = Some(index);
         self.outcome = match event.kind {
-            Kind::Ok => Outcome::Ok,
-            Kind::Fail => Outcome::Fail,
-            Kind::Info | Kind::Invoke => Outcome::Info,
+            Kind::Ok => Completion::Ok,
+            Kind::Fail => Completion::Fail,
+            Kind::Info | Kind::Invoke => Completion::Info,
         };
-        if self.outcome == Outcome::Ok {
+        if self.outcome == Completion::Ok {
             self.output = event.value.clone();
             // Some clients log the written value only in the completion.
             if self.input.is_nil() && self.f.is_write() {
@@ -131,7 +131,7 @@ mod tests {
     use super::super::read_jsonl;
     use super::*;
 
-    fn parse_operations(text: &str) -> Result<Vec<Operation>, String> {
+    fn parse_operations(text: &str) -> Result<Vec<HistoryOperation>, String> {
         read_jsonl(text.as_bytes()).unwrap().operations().map_err(|e| e.to_string())
     }
 
@@ -145,10 +145,10 @@ mod tests {
                {"process":2,"type":"invoke","f":"cas","value":[1,2]}"#,
         )
         .unwrap();
-        assert_eq!(Outcome::count_by_outcome(&all), OutcomeCounts { ok: 1, fail: 0, info: 2 });
+        assert_eq!(Completion::count_by_outcome(&all), OutcomeCounts { ok: 1, fail: 0, info: 2 });
         assert_eq!((all[0].returned, &all[0].input), (Some(3), &Value::Int(3)));
         assert_eq!((all[1].returned, &all[1].output, &all[1].key), (Some(2), &3.into(), &Some("x".into())));
-        assert_eq!((all[2].returned, all[2].outcome), (None, Outcome::Info));
+        assert_eq!((all[2].returned, all[2].outcome), (None, Completion::Info));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::base::{LinkId, NodeId, Probability, SimDuration, SimTime, SkipAhead};
 
 /// The effect of a link fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Effect {
+pub enum LinkEffect {
     /// Messages wait at the receiver until the fault ends.
     Clog,
     /// Adds a fixed latency to each message.
@@ -24,16 +24,22 @@ pub enum Effect {
     Narrow(u64),
 }
 
-impl fmt::Display for Effect {
+impl LinkEffect {
+    pub(crate) fn max_added_latency(self) -> SimDuration {
+        if let LinkEffect::Slow(by) | LinkEffect::Reorder(_, by) = self { by } else { SimDuration::ZERO }
+    }
+}
+
+impl fmt::Display for LinkEffect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Effect::Clog => write!(f, "nothing leaves"),
-            Effect::Slow(by) => write!(f, "{by} longer"),
-            Effect::Lose(chance) => write!(f, "loss {}", chance.as_f64()),
-            Effect::Duplicate(chance) => write!(f, "duplicate {}", chance.as_f64()),
-            Effect::Corrupt(chance) => write!(f, "corrupt {}", chance.as_f64()),
-            Effect::Reorder(chance, by) => write!(f, "reorder {} by {by}", chance.as_f64()),
-            Effect::Narrow(bandwidth) => write!(f, "{bandwidth} bytes per second"),
+            LinkEffect::Clog => write!(f, "nothing leaves"),
+            LinkEffect::Slow(by) => write!(f, "{by} longer"),
+            LinkEffect::Lose(chance) => write!(f, "loss {}", chance.as_f64()),
+            LinkEffect::Duplicate(chance) => write!(f, "duplicate {}", chance.as_f64()),
+            LinkEffect::Corrupt(chance) => write!(f, "corrupt {}", chance.as_f64()),
+            LinkEffect::Reorder(chance, by) => write!(f, "reorder {} by {by}", chance.as_f64()),
+            LinkEffect::Narrow(bandwidth) => write!(f, "{bandwidth} bytes per second"),
         }
     }
 }
@@ -58,7 +64,7 @@ pub(crate) struct LinkFault {
     pub(crate) fault: u32,
     pub(crate) from: Vec<NodeId>,
     pub(crate) to: Vec<NodeId>,
-    effect: Effect,
+    effect: LinkEffect,
 }
 
 /// An empty list selects all nodes. Link faults affect only links between nodes.
@@ -70,14 +76,19 @@ pub(super) fn is_link_selected(from: &[NodeId], to: &[NodeId], link: LinkId) -> 
 
 impl LinkFaults {
     /// Begins a fault, and ends the previous occurrence of the same fault.
-    pub(crate) fn begin_fault(&mut self, fault: u32, ends: [Vec<NodeId>; 2], effect: Effect) -> LinkFaultId {
+    pub(crate) fn begin_fault(
+        &mut self,
+        fault: u32,
+        ends: [Vec<NodeId>; 2],
+        effect: LinkEffect,
+    ) -> LinkFaultId {
         let [from, to] = ends;
         let id = LinkFaultId(self.next_id);
         self.next_id += 1;
         self.active.retain(|other| other.fault != fault);
         self.active.push(LinkFault { id, fault, from, to, effect });
         // Duplication comes first, because the other faults must affect both copies of a message.
-        self.active.sort_by_key(|active| !matches!(active.effect, Effect::Duplicate(_)));
+        self.active.sort_by_key(|active| !matches!(active.effect, LinkEffect::Duplicate(_)));
         self.update_affected_senders();
         id
     }
@@ -90,7 +101,7 @@ impl LinkFaults {
     }
 
     fn update_affected_senders(&mut self) {
-        self.has_stalled_link = self.active.iter().any(|active| active.effect == Effect::Clog);
+        self.has_stalled_link = self.active.iter().any(|active| active.effect == LinkEffect::Clog);
         self.affects_all_senders = self.active.iter().any(|active| active.from.is_empty());
         let senders = self.active.iter().flat_map(|active| &active.from);
         let count = senders.clone().map(|node| node.index() + 1).max().unwrap_or(0);
@@ -103,11 +114,12 @@ impl LinkFaults {
     }
 
     pub(crate) fn is_clog_fault(&self, id: LinkFaultId) -> bool {
-        self.active.iter().any(|active| active.id == id && active.effect == Effect::Clog)
+        self.active.iter().any(|active| active.id == id && active.effect == LinkEffect::Clog)
     }
 
     pub(crate) fn is_link_stalled(&self, link: LinkId) -> bool {
-        self.has_stalled_link && self.find_faults_on_link(link).any(|active| active.effect == Effect::Clog)
+        self.has_stalled_link
+            && self.find_faults_on_link(link).any(|active| active.effect == LinkEffect::Clog)
     }
 
     fn find_faults_on_link(&self, link: LinkId) -> impl Iterator<Item = &LinkFault> {
@@ -125,7 +137,9 @@ impl LinkFaults {
     #[inline]
     pub(super) fn find_bandwidth_limit(&self, link: LinkId) -> Option<u64> {
         let bandwidth = |active: &LinkFault| match active.effect {
-            Effect::Narrow(bandwidth) if is_link_selected(&active.from, &active.to, link) => Some(bandwidth),
+            LinkEffect::Narrow(bandwidth) if is_link_selected(&active.from, &active.to, link) => {
+                Some(bandwidth)
+            }
             _ => None,
         };
         self.active.iter().filter_map(bandwidth).min()
@@ -142,22 +156,22 @@ impl LinkFaults {
         for LinkFault { fault, effect, .. } in self.find_faults_on_link(link) {
             let mut own = draws.skip_draws(draws::first_draw_index_of_fault(*fault));
             match *effect {
-                Effect::Slow(by) => {
+                LinkEffect::Slow(by) => {
                     delivery.message_arrivals_mut().for_each(|copy| copy.at += by);
                     delivery.is_slowed = true;
                 }
-                Effect::Lose(chance) if own.chance(chance) => delivery.loss = Some(Loss::Degraded),
-                Effect::Duplicate(chance) if own.chance(chance) && delivery.second.is_none() => {
+                LinkEffect::Lose(chance) if own.chance(chance) => delivery.loss = Some(Loss::Degraded),
+                LinkEffect::Duplicate(chance) if own.chance(chance) && delivery.second.is_none() => {
                     delivery.second = Some(Arrival { at: arrival(&mut own), corrupted: None });
                     delivery.is_degraded = true;
                 }
-                Effect::Corrupt(chance) => {
+                LinkEffect::Corrupt(chance) => {
                     for copy in delivery.message_arrivals_mut() {
                         let (is_hit, word) = (own.chance(chance), own.next_u64());
                         copy.corrupted = copy.corrupted.or(is_hit.then_some((word, Loss::Degraded)));
                     }
                 }
-                Effect::Reorder(chance, by) => {
+                LinkEffect::Reorder(chance, by) => {
                     let mut is_delayed = false;
                     for copy in delivery.message_arrivals_mut().filter(|_| own.chance(chance)) {
                         copy.at += by;
@@ -165,7 +179,8 @@ impl LinkFaults {
                     }
                     delivery.is_degraded |= is_delayed;
                 }
-                Effect::Clog | Effect::Narrow(_) | Effect::Lose(_) | Effect::Duplicate(_) => {}
+                LinkEffect::Clog | LinkEffect::Narrow(_) | LinkEffect::Lose(_) | LinkEffect::Duplicate(_) => {
+                }
             }
         }
     }

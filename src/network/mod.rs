@@ -9,7 +9,9 @@ mod links;
 mod partitions;
 pub mod topology;
 
-pub use link_faults::Effect;
+#[doc(hidden)]
+pub use crate::deprecated::Effect;
+pub use link_faults::LinkEffect;
 pub(crate) use link_faults::{LinkFault, LinkFaultId};
 pub use link_settings::{LINK_SECTION, LinkConfig, LinkOverride, NetworkConfig, SECTION};
 pub use link_state::LossBursts;

@@ -26,11 +26,13 @@ pub(crate) use decisions::RandomDraws;
 pub use quorum::Quorum;
 pub(crate) use quorum::{MAX_NAMED, format_node_list};
 pub(crate) use roles::renumber_nodes_in_text;
-pub use roles::{Call, Either, FirstRoleClient, Role, TwoRoles};
+pub use roles::{Call, Either, FirstRoleClient, RoleConfig, TwoRoles};
 pub use scope::{OutputWrapper, ResponseDestination};
 
 use crate::base::{ClientId, NodeId};
 pub use crate::base::{Damaged, DiskError, JournalId, Ticket};
+#[allow(deprecated)]
+pub use crate::deprecated::Role;
 use crate::history::Value;
 
 /// Runs a protocol on one node. See the [example](crate#test-your-own-protocol) of a register.

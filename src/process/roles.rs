@@ -17,7 +17,7 @@ use crate::history::{self, Value};
 
 /// Describes the nodes of one role.
 #[derive(Clone, Copy, Debug)]
-pub struct Role<C> {
+pub struct RoleConfig<C> {
     /// Plural name of the role for error messages, such as `front ends`.
     pub name: &'static str,
     /// Number of nodes.
@@ -103,7 +103,7 @@ impl<Q: Payload, R: Payload, M: Payload> Payload for Call<Q, R, M> {
 /// In this example, a front end passes the requests of its only client to a server:
 ///
 /// ```
-/// use atropos::process::{Call, FirstRoleClient, Role, TwoRoles};
+/// use atropos::process::{Call, FirstRoleClient, RoleConfig, TwoRoles};
 /// use atropos::{check::Verdict, monitor::RoleMonitors, prelude::*, scenario};
 ///
 /// struct FrontEnd;
@@ -136,7 +136,7 @@ impl<Q: Payload, R: Payload, M: Payload> Payload for Call<Q, R, M> {
 /// }
 ///
 /// fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-///     let role = |name| Role { name, nodes: 1, config: () };
+///     let role = |name| RoleConfig { name, nodes: 1, config: () };
 ///     let clients = ServiceClient::all(DirectService, &scenario.clients, 1);
 ///     Simulation::<TwoRoles<FrontEnd, Server>, _, _>::new((role("front ends"), role("servers")))
 ///         .with_clients(clients.into_iter().map(FirstRoleClient).collect())
@@ -290,7 +290,7 @@ fn quorums_within_role<P: Process>(available: &[(NodeId, &P)], default: Quorum) 
 }
 
 impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Process for TwoRoles<A, B> {
-    type Config = (Role<A::Config>, Role<B::Config>);
+    type Config = (RoleConfig<A::Config>, RoleConfig<B::Config>);
     type Message = Either<A::Message, B::Message>;
     type Record = Either<A::Record, B::Record>;
     type Request = Either<A::Request, B::Request>;

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
-use crate::history::{History, Operation, Outcome, Value};
+use crate::history::{Completion, History, HistoryOperation, Value};
 
 /// Sorted latencies in nanoseconds.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -20,8 +20,8 @@ pub struct LatencySummary {
 }
 
 impl Latencies {
-    pub fn new(history: &History, operations: &[Operation]) -> Self {
-        let ok = operations.iter().filter(|operation| operation.outcome == Outcome::Ok);
+    pub fn new(history: &History, operations: &[HistoryOperation]) -> Self {
+        let ok = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
         let mut sorted: Vec<u64> = ok.filter_map(|one| calculate_operation_latency(history, one)).collect();
         sorted.sort_unstable();
         Latencies(sorted)
@@ -50,23 +50,23 @@ impl Latencies {
     }
 }
 
-fn calculate_operation_latency(history: &History, operation: &Operation) -> Option<u64> {
+fn calculate_operation_latency(history: &History, operation: &HistoryOperation) -> Option<u64> {
     let time = |index: usize| history.events[index].time;
     Some(time(operation.returned?)?.since(time(operation.invoked)?).as_ns())
 }
 
-pub fn write_operations(history: &History, all: &[Operation], out: &mut impl Write) -> io::Result<()> {
+pub fn write_operations(history: &History, all: &[HistoryOperation], out: &mut impl Write) -> io::Result<()> {
     let mut csv = csv::Writer::from_writer(out);
     let names = ["process", "f", "key", "input", "output", "outcome", "invoke_ns", "return_ns", "latency_ms"];
     csv.write_record(names)?;
     for operation in all {
         let (outcome, latency_ns) = match operation.outcome {
-            Outcome::Ok => ("ok", calculate_operation_latency(history, operation)),
-            Outcome::Fail => ("fail", calculate_operation_latency(history, operation)),
-            Outcome::Info => ("info", None),
+            Completion::Ok => ("ok", calculate_operation_latency(history, operation)),
+            Completion::Fail => ("fail", calculate_operation_latency(history, operation)),
+            Completion::Info => ("info", None),
         };
         let time = |index: usize| history.events[index].time.map(|time| time.as_ns().to_string());
-        let output = (operation.outcome == Outcome::Ok).then(|| operation.output.to_string());
+        let output = (operation.outcome == Completion::Ok).then(|| operation.output.to_string());
         // A float would round large latencies.
         let latency_ms = latency_ns.map(|ns| format!("{}.{:06}", ns / 1_000_000, ns % 1_000_000));
         csv.write_record([

@@ -8,7 +8,7 @@ use super::{Latencies, LatencySummary};
 use crate::base::SimDuration;
 use crate::base::keys::Target;
 use crate::engine::{COUNTERS, Counters};
-use crate::history::{Operation, OutcomeCounts};
+use crate::history::{HistoryOperation, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
 use crate::run::{CheckResult, NodeFault, Outcome};
 use crate::scenario::sections::VERDICTS;
@@ -107,7 +107,7 @@ pub struct RequiredEventResult {
 }
 
 impl RunResults {
-    pub fn new(scenario: &Scenario, outcome: &Outcome, operations: &[Operation]) -> Self {
+    pub fn new(scenario: &Scenario, outcome: &Outcome, operations: &[HistoryOperation]) -> Self {
         let meets = |want: &ExpectedVerdict| has_verdict(outcome, want.check.as_deref(), &want.verdict);
         let sometimes = scenario.sometimes.iter().map(|event| RequiredEventResult::new(event, outcome));
         RunResults {

@@ -8,7 +8,7 @@ use super::timeline::draw_timeline;
 use super::{LatencySummary, RequiredEventResult, RunResults, Table, format_counter_name};
 use crate::base::SimDuration;
 use crate::check::{Measure, Outage, Verdict};
-use crate::history::{Operation, Outcome as OperationOutcome, OutcomeCounts};
+use crate::history::{Completion, HistoryOperation, OutcomeCounts};
 use crate::monitor::Election;
 use crate::run::{
     MeasurementResult, Measures, Outcome, ReadStaleness, WriteLosses, create_scenario_for_seed,
@@ -18,7 +18,7 @@ use crate::scenario::Scenario;
 pub fn summary(
     scenario: &Scenario,
     outcome: &Outcome,
-    operations: &[Operation],
+    operations: &[HistoryOperation],
     results: &RunResults,
     verbose: bool,
 ) -> String {
@@ -41,7 +41,7 @@ pub fn summary(
     let wall = results.wall_seconds.map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
     row("run", format!("{events} events in {sim_seconds:.3} simulated seconds{wall}, digest {digest}"));
     text += &format!("\n{}", format_counters(outcome, results, verbose));
-    let successful = operations.iter().filter(|operation| operation.outcome == OperationOutcome::Ok);
+    let successful = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
     let completed = successful.filter_map(|operation| outcome.history.events[operation.returned?].time);
     let violation = outcome.checks.iter().filter_map(|check| check.at).min();
     let timeline = draw_timeline(outcome.ended, &completed.collect::<Vec<_>>(), &outcome.strikes, violation);

@@ -7,9 +7,9 @@ use super::outcome::{CheckResult, LINEARIZABILITY};
 use super::trace::Watcher;
 use crate::base::{NodeId, SimTime};
 use crate::check::{
-    Budget, CheckInput, ConsistencyPromise, Durability, Level, LevelResult, LinearizableWritesCheck,
-    PerObjectCheck, Progress, Report, ReportedOperation, SelectedModel, SequentialConsistencyCheck,
-    Specification, Verdict, Violation, WeakLevelChecker,
+    Budget, CheckInput, ConsistencyPromise, Durability, Level, LevelResult, LevelViolation,
+    LinearizableWritesCheck, PerObjectCheck, Progress, Report, ReportedOperation, SelectedModel,
+    SequentialConsistencyCheck, Specification, Verdict, WeakLevelChecker,
 };
 use crate::engine::World;
 use crate::history::{History, Value};
@@ -122,7 +122,7 @@ fn check_durability(case: &CheckInput, model: &Specification) -> LevelVerdict {
     (Verdict::Invalid, Some(detail), event)
 }
 
-fn find_violating_event(example: Option<&Violation>, case: &CheckInput) -> Option<usize> {
+fn find_violating_event(example: Option<&LevelViolation>, case: &CheckInput) -> Option<usize> {
     case.operations()[*example?.operations.last()?].returned
 }
 

@@ -12,6 +12,7 @@ use crate::network::{LINK_SECTION, NetworkConfig};
 use crate::scenario::{Liveness, Scenario, SectionSettings};
 use crate::storage::DiskConfig;
 use crate::workload::WorkloadConfig;
+use crate::{clocks, network, storage, workload};
 
 /// Returns a scenario without swarm testing. With `seed`, the original scenario and the returned scenario
 /// produce the same run.
@@ -84,13 +85,10 @@ fn add_missing_settings(settings: &mut Settings, drawn: &Settings) {
 }
 
 fn apply_settings_to_scenario(scenario: &mut Scenario) -> Result<(), KeyProblem> {
-    let of = |header: &str| -> Vec<Settings> {
-        let tables = scenario.tables.iter().filter(|table| table.header == header);
-        tables.map(|table| table.settings.clone()).collect()
-    };
-    let links = of(&format!("[[{}]]", LINK_SECTION.name));
-    let [network, disk, clock, clients] =
-        ["[network]", "[disk]", "[clock]", "[clients]"].map(|header| of(header).pop().unwrap_or_default());
+    let links = scenario.tables.iter().filter(|table| table.header == format!("[[{}]]", LINK_SECTION.name));
+    let links: Vec<Settings> = links.map(|table| table.settings.clone()).collect();
+    let sections = [network::SECTION, storage::SECTION, clocks::SECTION, workload::SECTION];
+    let [network, disk, clock, clients] = sections.map(|section| scenario.section_settings(&section));
     let topology = scenario.network.topology.clone();
     let clients = WorkloadConfig::from_settings(&clients)?;
     scenario.clients = clients.set_nearest_nodes(topology.as_deref(), scenario.nodes);

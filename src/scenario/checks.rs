@@ -1,15 +1,83 @@
-//! Decodes the sections `[check]`, `[liveness]` and `[expect]`.
-
-use toml::de::DeValue;
+//! Declares and decodes the sections `[check]` and `[liveness]`.
 
 use super::decode::{DecodedTable, Decoder};
-use super::diagnostics::format_alternatives;
 use super::document::DecodedNetwork;
-use super::{Diagnostic, ExpectedVerdict, Liveness, RequiredEvent, sections};
-use crate::base::keys::{KeyProblem, SettingValue, Settings, Target, format_exact_duration};
-use crate::base::{SimDuration, SimTime};
+use super::sections::{SWARM, YEAR};
+use crate::base::keys::{
+    KeyKind, KeyProblem, ScenarioItem, Section, SettingValue, format_exact_duration, settings,
+};
+use crate::base::{Probability, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::{Fault, Healing};
+
+pub const CHECK: Section = Section {
+    name: "check",
+    doc: "Settings for the checks and measurements of a run.",
+    keys: CheckSettings::KEYS,
+};
+
+settings! {
+    /// The keys of `[check]`.
+    #[derive(Clone, PartialEq, Debug)]
+    pub struct CheckSettings {
+        /// Consistency levels that the client history must satisfy. Each level has its own check. The default
+        /// level is the one that the protocol guarantees with its settings. If reads may be stale, the
+        /// default level is usually `linearizable-writes` instead of `linearizable`.
+        pub levels: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::Level);
+        /// If true, the run checks operations as they complete, and ends at the first violation. Failing runs
+        /// then end sooner with the same verdict, but the check takes longer. By default, the history is
+        /// checked after the run.
+        pub stops_at_violation as stop_at_violation: bool = const { false };
+        /// Measurements to collect in every run. Measurements never change the verdict. The measurement
+        /// `durability` finds lost writes and dirty reads. The measurement `staleness` finds stale reads. The
+        /// measurement `outage` is the longest time in which no operation completed. If a limit ends a run
+        /// early, the run is not measured. By default, nothing is measured.
+        pub measures as measure: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::Measure);
+    }
+    pub fn from_settings(settings: &Settings) -> Self;
+}
+
+pub const LIVENESS: Section = Section {
+    name: "liveness",
+    doc: "After the last fault, every client must get a response before the time limit `within` expires. At \
+          least one read and one write must also complete before the time limit expires. If the run ends \
+          before the time limit expires, the check passes with the message `not judged`. Without a quorum \
+          of connected nodes, `liveness` expects no responses and passes.",
+    keys: LivenessSettings::KEYS,
+};
+
+settings! {
+    /// The keys of `[liveness]`.
+    #[derive(Clone, PartialEq, Debug)]
+    pub struct LivenessSettings {
+        /// Time limit for a response to every client after the end of all faults. The default time limit
+        /// covers the protocol's recovery time, two requests to each node, and twenty round trips. For Raft,
+        /// the recovery time is long enough for ten elections. If messages can be lost, the default time
+        /// limit includes time for retries. The default time limit is at least 5 s. Random disk faults,
+        /// message corruption, burst loss, or message loss above 5 % disable the liveness check, unless
+        /// `within` or `after` is set.
+        pub within: Option<SimDuration> = None, KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
+        /// Time at which all faults end permanently. Links heal, nodes restart, and the simulator repairs
+        /// disks and clocks. After all faults end, the network can delay messages, but does not lose them. By
+        /// default, swarm testing ends all faults early enough for the liveness check. Without swarm testing,
+        /// the default of `after` is the end of the last scheduled fault.
+        pub after: Option<SimDuration> = None, KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
+        /// Probability that only a random majority of the nodes recovers when the faults end. The remaining
+        /// nodes stay crashed, or cannot communicate with the recovered nodes. By default, all nodes recover.
+        pub core: Option<Probability> = None;
+    }
+    pub fn from_settings(settings: &Settings) -> Self;
+}
+
+/// After the faults have ended, operations must complete within a time limit.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct Liveness {
+    /// `None` selects the default time limit.
+    pub within: Option<SimDuration>,
+    /// True if `within` is from a preset, whose limit applies only if the cluster can recover in time.
+    pub has_preset_limit: bool,
+    pub healing: Option<Healing>,
+}
 
 impl Decoder<'_> {
     /// Returns the consistency levels, whether a violation ends the run, and the measurements.
@@ -18,16 +86,16 @@ impl Decoder<'_> {
         own: Option<&DecodedTable>,
         until: Option<SimDuration>,
     ) -> (Vec<ConsistencyPromise>, bool, Vec<Measure>) {
-        let table = self.decode_section(&sections::CHECK, &[]);
+        let table = self.decode_section(&CHECK, &[]);
         self.add_nonempty_section_settings("[check]", &table.settings);
-        let all = table.settings.texts("measure");
+        let CheckSettings { levels: written, stops_at_violation, measures: all, .. } =
+            CheckSettings::from_settings(&table.settings);
         if all.as_ref().is_some_and(Vec::is_empty) {
             let label = "remove this key to measure nothing";
             self.add_error(table.value_span("measure"), "`measure` is empty", label);
         }
         let mut measures: Vec<_> = all.iter().flatten().filter_map(|name| Measure::from_name(name)).collect();
         measures.sort_unstable();
-        let written = table.settings.texts("levels");
         let default = self.protocol.zip(own).map(|(protocol, own)| (protocol.promises)(&own.settings));
         let mut levels: Vec<ConsistencyPromise> = match &written {
             Some(names) => names.iter().filter_map(|name| ConsistencyPromise::from_name(name)).collect(),
@@ -43,7 +111,6 @@ impl Decoder<'_> {
             let label = "replicas converge after clients stop: set `until` in `[clients]`, below `duration`";
             self.add_error(table.value_span("levels"), "`convergence` cannot be checked", label);
         }
-        let stops_at_violation = table.settings.bool("stop_at_violation").unwrap_or(false);
         if stops_at_violation && !levels.contains(&ConsistencyPromise::Level(Level::Linearizable)) {
             let reason =
                 if written.is_some() { ", and `levels` does not contain it" } else { ": add it to `levels`" };
@@ -60,7 +127,7 @@ impl Decoder<'_> {
         has_swarm: bool,
         network: &DecodedNetwork,
     ) -> Liveness {
-        let mut table = self.decode_section(&sections::LIVENESS, &[]);
+        let mut table = self.decode_section(&LIVENESS, &[]);
         let duration = self.top.settings.duration("duration");
         let has_preset_limit = self.is_set_by_preset(&table, "within");
         let mut within = table.settings.duration("within");
@@ -72,7 +139,7 @@ impl Decoder<'_> {
             table.settings.remove_setting("within");
         }
         // Scenarios that set `swarm.chance`, even to 0, have a default for `liveness.after`.
-        let chance = self.root.get(sections::SWARM.name).and_then(|swarm| swarm.get_ref().get("chance"));
+        let chance = self.root.get(SWARM.name).and_then(|swarm| swarm.get_ref().get("chance"));
         if (has_swarm || chance.is_some()) && !table.settings.has_key("after") {
             // By default, all faults end in the second half of the run.
             let duration = duration.unwrap_or_default().as_ns();
@@ -80,13 +147,14 @@ impl Decoder<'_> {
             let after = duration.saturating_sub(within.saturating_add(within / 4)).max(duration / 2).max(1);
             table.settings.insert_setting("after", SettingValue::Duration(SimDuration::from_ns(after)));
         }
-        let after = table.settings.duration("after");
+        let settings = LivenessSettings::from_settings(&table.settings);
+        let after = settings.after;
         self.add_nonempty_section_settings("[liveness]", &table.settings);
         let nodes = self.nodes;
         let end = |fault: &Fault| fault.find_time_of_last_effect(nodes, SimDuration::ZERO);
         let last_end = faults.iter().filter_map(end).max().unwrap_or(SimTime::ZERO).since(SimTime::ZERO);
         if let Some(duration) = duration.filter(|_| table.is_valid)
-            && let Some(problem) = explain_too_short_run(&table.settings, last_end, duration)
+            && let Some(problem) = explain_too_short_run(&settings, last_end, duration)
         {
             self.report_conflict(&problem, &[&table]);
         }
@@ -97,7 +165,7 @@ impl Decoder<'_> {
             let message = format!("liveness cannot be checked: {cause}");
             self.report_conflict(&KeyProblem::new("within", message), &[&table]);
         }
-        let core = table.settings.probability("core").unwrap_or_default();
+        let core = settings.core.unwrap_or_default();
         let healing = after.map(|after| Healing { at: SimTime::ZERO + after, core });
         // The liveness time limit of a base file can be too short for the latency in the scenario.
         let is_slow = network.config.as_ref().is_some_and(|config| config.tail_latency() > MAX_FAST_LATENCY);
@@ -114,113 +182,18 @@ impl Decoder<'_> {
         self.is_set_by_preset(liveness, "within")
             && own.settings.iter().any(|(key, value)| own.settings.is_set_by_scenario(key) && is_long(value))
     }
-
-    pub(super) fn decode_expect_section(
-        &mut self,
-        levels: &[ConsistencyPromise],
-    ) -> (Option<ExpectedVerdict>, Vec<RequiredEvent>) {
-        let section = &sections::EXPECT;
-        let mut tables = match self.root.get(section.name).map(toml::Spanned::get_ref) {
-            None => Vec::new(),
-            Some(DeValue::Array(_)) => self.decode_repeated_section(section),
-            Some(_) => vec![self.decode_section(section, &[])],
-        };
-        let header = if tables.len() == 1 { "[expect]" } else { "[[expect]]" };
-        if let Some(name) = self.contestant.take() {
-            tables.retain(|table| table.settings.texts("contestants").is_none_or(|all| all.contains(&name)));
-        }
-        let (mut expect, mut sometimes) = (None, Vec::new());
-        for table in tables.iter().filter(|table| table.is_valid) {
-            self.add_section_settings(header, table.settings.clone());
-            let (verdict, sight) = (table.settings.text("verdict"), table.settings.text("sometimes"));
-            let check = table.settings.text("check");
-            self.report_disabled_check(table, levels);
-            let at = |key: &str| table.keys[key].clone();
-            match (verdict, sight) {
-                (Some(_), None) if table.settings.has_key("target") => {
-                    let label = "a verdict applies to whole runs; only `sometimes` accepts a target";
-                    self.add_error(at("target"), "`target` conflicts with `verdict`", label);
-                }
-                (Some(verdict), None) if expect.is_none() => {
-                    expect = Some(ExpectedVerdict { verdict, check });
-                }
-                (Some(_), None) => {
-                    let label = "expected only one `verdict`, and an earlier table sets it";
-                    self.add_error(at("verdict"), "`verdict` is set twice", label);
-                }
-                (Some(_), Some(_)) => {
-                    let label = "expected two `[[expect]]` tables, one for each key";
-                    self.add_error(at("sometimes"), "`verdict` and `sometimes` are in the same table", label);
-                }
-                (None, Some(sight)) => {
-                    if check.is_some() && !sections::VERDICTS.contains(&sight.as_str()) {
-                        let label = format!("`{sight}` applies to a whole run");
-                        self.add_error(at("check"), "`check` conflicts with `sometimes`", label);
-                    }
-                    let target = table.settings.target("target");
-                    if let Some(target) = &target {
-                        self.report_invalid_event_target(&sight, target, table);
-                    }
-                    sometimes.push(RequiredEvent { sight, check, target });
-                }
-                (None, None) => {
-                    let label = "`[expect]` needs `verdict` or `sometimes`";
-                    let problem = Diagnostic::new(table.header.clone(), "the expectation is empty", label);
-                    self.missing.push(problem);
-                }
-            }
-        }
-        if let Some(expect) = &expect {
-            self.report_contradictory_expectations(expect, &tables);
-        }
-        (expect, sometimes)
-    }
-
-    fn report_invalid_event_target(&mut self, sight: &str, target: &Target, table: &DecodedTable) {
-        let is_random = match target {
-            Target::Role { target, .. } => !matches!(**target, Target::All | Target::Leader),
-            Target::Random | Target::Some(_) | Target::Minority | Target::Next => true,
-            _ => target.depends_on_moment(),
-        };
-        if !RequiredEvent::WITH_TARGET.contains(&sight) {
-            let names = format_alternatives(&RequiredEvent::WITH_TARGET);
-            let label = format!("with a target, expected {names}, found `{sight}`");
-            self.add_error(table.keys["target"].clone(), "`target` conflicts with `sometimes`", label);
-        } else if is_random {
-            let label = "expected \"leader\", node ids, a place or a role";
-            self.add_error(table.value_span("target"), "this target does not select specific nodes", label);
-        }
-    }
-
-    fn report_disabled_check(&mut self, table: &DecodedTable, levels: &[ConsistencyPromise]) {
-        let Some(check) = table.settings.text("check") else { return };
-        let names = ConsistencyPromise::names().into_iter();
-        let mut all = names.filter_map(|name| Some((name, ConsistencyPromise::from_name(name)?)));
-        let disabled = all.find(|(_, level)| level.find_check_name() == check && !levels.contains(level));
-        if let Some((name, _)) = disabled {
-            let label = format!("add \"{name}\" to `levels` under `[check]`");
-            self.add_error(table.value_span("check"), "this check is disabled", label);
-        }
-    }
-
-    fn report_contradictory_expectations(&mut self, expect: &ExpectedVerdict, tables: &[DecodedTable]) {
-        for table in tables.iter().filter(|table| table.is_valid && !table.settings.has_key("verdict")) {
-            let Some(sight) = table.settings.text("sometimes") else { continue };
-            let is_other_verdict = sections::VERDICTS.contains(&sight.as_str()) && sight != expect.verdict;
-            if is_other_verdict && table.settings.text("check") == expect.check {
-                let label = format!("every run is expected to be {}", expect.verdict);
-                self.add_error(table.values["sometimes"].clone(), "this expectation can never be met", label);
-            }
-        }
-    }
 }
 
 /// Presets and shipped scenarios set `liveness.within` long enough for latencies up to `MAX_FAST_LATENCY`.
 const MAX_FAST_LATENCY: SimDuration = SimDuration::from_ms(25);
 
-fn explain_too_short_run(table: &Settings, until: SimDuration, duration: SimDuration) -> Option<KeyProblem> {
-    let (within, after) = (table.duration("within"), table.duration("after"));
-    if table.has_key("core") && after.is_none() {
+fn explain_too_short_run(
+    settings: &LivenessSettings,
+    until: SimDuration,
+    duration: SimDuration,
+) -> Option<KeyProblem> {
+    let LivenessSettings { within, after, core, .. } = *settings;
+    if core.is_some() && after.is_none() {
         return Some(KeyProblem::new("core", "`core` needs `after`, the time at which faults are cleared"));
     }
     let needed = after.unwrap_or(until) + within.unwrap_or_default();

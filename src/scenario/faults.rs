@@ -12,7 +12,9 @@ use crate::base::keys::{
     format_exact_duration,
 };
 use crate::base::{Latency, Probability, SimTime};
-use crate::faults::swarm::{Swarm, find_clock_faults_unsafe_for_leases, list_random_fault_kinds};
+use crate::faults::swarm::{
+    Swarm, SwarmSettings, find_clock_faults_unsafe_for_leases, list_random_fault_kinds,
+};
 use crate::faults::{Action, Fault, FaultTrigger, MOMENT_CONDITION, SECTION, list_schedulable_fault_kinds};
 
 impl Decoder<'_> {
@@ -225,9 +227,10 @@ impl Decoder<'_> {
         let table = self.decode_section(&sections::SWARM, &[]);
         self.add_nonempty_section_settings("[swarm]", &table.settings);
         let protocol = self.protocol?;
-        let selected = table.settings.texts("kinds");
+        let settings = SwarmSettings::from_settings(&table.settings);
+        let selected = &settings.kinds;
         let default = selected.as_ref().and_then(|_| Probability::new(0.5));
-        let chance = table.settings.probability("chance").or(default).filter(|chance| !chance.is_zero())?;
+        let chance = settings.chance.or(default).filter(|chance| !chance.is_zero())?;
         for kind in selected.iter().flatten() {
             self.check_fault_is_tolerated(kind, table.value_span("kinds"));
         }
@@ -240,22 +243,18 @@ impl Decoder<'_> {
             }
             None => protocol.survives.iter().copied().filter(|kind| !unused.contains(kind)).collect(),
         };
-        let varies_settings = table.settings.bool("settings").unwrap_or(true);
         let chosen = own.and_then(|own| own.texts("moments"));
         let is_chosen = |name: &&str| chosen.as_ref().is_none_or(|all| all.iter().any(|one| one == name));
         Some(Swarm {
-            moment_chance: table.settings.probability("moments").unwrap_or_default(),
             moments: protocol.list_moments().map(|moment| moment.name).filter(is_chosen).collect(),
             chance,
-            strength: table.settings.float("strength").unwrap_or(1.0),
             kinds,
-            omits_groups: selected.is_none(),
             nodes: self.nodes,
             commands: protocol.admin_commands,
             stragglers: protocol.stragglers,
             message_kinds: protocol.message_kinds,
-            variations: if varies_settings { protocol.varies } else { &[] },
-            clients: table.settings.bool("clients").unwrap_or(true),
+            variations: if settings.varies_protocol { protocol.varies } else { &[] },
+            settings,
         })
     }
 }

@@ -13,6 +13,7 @@ mod csv;
 mod decode;
 mod diagnostics;
 mod document;
+mod expectations;
 mod faults;
 mod latency;
 mod overrides;
@@ -27,31 +28,32 @@ mod syntax;
 mod tests;
 mod topology;
 
-use std::fmt;
 use std::hash::Hasher;
 
 pub use crate::base::keys::{DURATION_UNITS, parse_duration};
+pub use checks::{CheckSettings, Liveness, LivenessSettings};
 pub use contestants::{Contestant, ContestantSelection};
 pub use decode::list_protocol_checks;
 pub(crate) use decode::{is_name_protocol_specific, list_valid_names, list_valid_names_with_docs};
 pub use diagnostics::{Diagnostic, Diagnostics, LocatedError, find_name_within_two_edits, find_similar_name};
+pub use expectations::{ExpectationSettings, ExpectedEvent, ExpectedVerdict, OBSERVATIONS, RequiredEvent};
 pub use latency::{MAX_LATENCY, MAX_LATENCY_SHAPE};
 pub use presets::{PRESETS, Preset};
 pub use protocol::{
     LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, RoundTripTime, SettingsValidator, ValidationContext,
 };
 pub use reader::{FileOpener, Opened, Reader, Source, read};
-pub use sections::{ExpectedEvent, Limits, OBSERVATIONS, ScenarioSection, SectionRepetition, list_sections};
+pub use sections::{Limits, ScenarioSection, SectionRepetition, list_sections};
 pub use syntax::convert_toml_to_json;
 
-use crate::base::keys::{SettingValue, Settings, Target};
+use crate::base::keys::{Section, SettingValue, Settings};
 use crate::base::{Digest, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Measure};
 use crate::clocks::ClockConfig;
 #[allow(deprecated)]
 pub use crate::deprecated::Entrants;
 use crate::faults::swarm::Swarm;
-use crate::faults::{Fault, FaultTrigger, Healing};
+use crate::faults::{Fault, FaultTrigger};
 use crate::network::NetworkConfig;
 use crate::network::topology::Topology;
 use crate::storage::DiskConfig;
@@ -94,49 +96,6 @@ pub struct Scenario {
     pub tables: Vec<SectionSettings>,
 }
 
-/// After the faults have ended, operations must complete within a time limit.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Liveness {
-    /// `None` selects the default time limit.
-    pub within: Option<SimDuration>,
-    /// True if `within` is from a preset, whose limit applies only if the cluster can recover in time.
-    pub has_preset_limit: bool,
-    pub healing: Option<Healing>,
-}
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ExpectedVerdict {
-    pub verdict: String,
-    /// `None` means that the verdict applies to the whole run.
-    pub check: Option<String>,
-}
-
-#[derive(Clone, PartialEq, Eq)]
-pub struct RequiredEvent {
-    /// The name of an observation in [`OBSERVATIONS`].
-    pub sight: String,
-    pub check: Option<String>,
-    /// The nodes on which the event must occur. `None` means any node.
-    pub target: Option<Target>,
-}
-
-/// Saved sweeps contain a hash of the `Debug` output, so the `Debug` output must never change.
-impl fmt::Debug for RequiredEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut text = f.debug_struct("RequiredObservation");
-        text.field("sight", &self.sight).field("check", &self.check);
-        if let Some(target) = &self.target {
-            text.field("target", target);
-        }
-        text.finish()
-    }
-}
-
-impl RequiredEvent {
-    /// Events that a scenario can require on specific nodes.
-    pub const WITH_TARGET: [&'static str; 2] = ["crashes", "pauses"];
-}
-
 #[derive(Clone, PartialEq, Debug)]
 pub struct SectionSettings {
     /// Keys above the first section have an empty header.
@@ -159,6 +118,13 @@ impl Scenario {
     /// Returns true if the scenario enables the planted bug `name`, such as `raft/amnesia`.
     pub fn has_bug(&self, name: &str) -> bool {
         self.bugs.iter().any(|bug| bug == name)
+    }
+
+    /// Returns the values of a section that occurs once, for example for [`CheckSettings::from_settings`].
+    pub fn section_settings(&self, section: &Section) -> Settings {
+        let header = if section.name.is_empty() { String::new() } else { format!("[{}]", section.name) };
+        let table = self.tables.iter().find(|table| table.header == header);
+        table.map(|table| table.settings.clone()).unwrap_or_default()
     }
 
     /// Returns a hash of the settings. For a latency matrix, the hash includes the latencies, not the text of

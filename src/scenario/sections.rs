@@ -1,19 +1,17 @@
 //! The sections of a scenario file. Modules such as `network` declare further sections.
 
-use std::sync::LazyLock;
-
 use super::ProtocolSpec;
+pub use super::checks::{CHECK, LIVENESS};
+pub use super::expectations::{EXPECT, VERDICTS};
 use super::presets::NAMES;
 use crate::base::SimDuration;
 use crate::base::keys::{KeyKind, ScenarioItem, Section, keys, settings};
-use crate::engine::COUNTERS;
+pub use crate::faults::swarm::SECTION as SWARM;
 use crate::{clocks, faults, network, storage, workload};
 
 pub const MAX_NODES: u32 = 100_000;
 
-const YEAR: SimDuration = SimDuration::from_secs(365 * 86_400);
-
-pub const VERDICTS: [&str; 3] = ["valid", "invalid", "unknown"];
+pub(super) const YEAR: SimDuration = SimDuration::from_secs(365 * 86_400);
 
 pub const TOP: Section = Section {
     name: "",
@@ -88,76 +86,6 @@ settings! {
 const EVENTS: KeyKind = KeyKind::count(1..=u64::MAX, "events");
 const BYTES: KeyKind = KeyKind::count(1..=u64::MAX, "bytes");
 
-pub const SWARM: Section = Section {
-    name: "swarm",
-    doc: "Swarm testing: each seed adds different random faults, and varies the latency of messages and \
-          syncs. The settings and faults of the scenario file stay in effect.",
-    keys: keys! {
-        /// Probability that a seed selects a given kind of fault. If `kinds` is set, the default probability
-        /// is 0.5. If neither `chance` nor `kinds` is set, swarm testing is off.
-        chance = None, KeyKind::Probability;
-        /// Maximum strength of faults, by default 1. For each kind of fault, a seed selects a random strength
-        /// between 10 % and 100 % of `strength`.
-        strength = None, KeyKind::Float { min: 0.01, max: 1.0 };
-        /// Kinds of fault that swarm testing can inject, by default all kinds that the protocol tolerates.
-        kinds = None, KeyKind::Names(ScenarioItem::SwarmFault);
-        /// Probability that a seed injects additional faults at critical moments, such as the election of a
-        /// leader. By default, faults occur only at random times.
-        moments = None, KeyKind::Probability;
-        /// If true, each seed also varies settings of the protocol. Each setting remains unchanged in about
-        /// half of the seeds. The default is true.
-        settings = None, KeyKind::Bool;
-        /// If true, each seed also varies the operations, pauses and retry interval of the clients. Swarm
-        /// testing does not change keys that the scenario sets in `[clients]`. The default is true.
-        clients = None, KeyKind::Bool;
-    },
-};
-
-pub const LIVENESS: Section = Section {
-    name: "liveness",
-    doc: "After the last fault, every client must get a response before the time limit `within` expires. At \
-          least one read and one write must also complete before the time limit expires. If the run ends \
-          before the time limit expires, the check passes with the message `not judged`. Without a quorum \
-          of connected nodes, `liveness` expects no responses and passes.",
-    keys: keys! {
-        /// Time limit for a response to every client after the end of all faults. The default time limit
-        /// covers the protocol's recovery time, two requests to each node, and twenty round trips. For Raft,
-        /// the recovery time is long enough for ten elections. If messages can be lost, the default time
-        /// limit includes time for retries. The default time limit is at least 5 s. Random disk faults,
-        /// message corruption, burst loss, or message loss above 5 % disable the liveness check, unless
-        /// `within` or `after` is set.
-        within = None, KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
-        /// Time at which all faults end permanently. Links heal, nodes restart, and the simulator repairs
-        /// disks and clocks. After all faults end, the network can delay messages, but does not lose them. By
-        /// default, swarm testing ends all faults early enough for the liveness check. Without swarm testing,
-        /// the default of `after` is the end of the last scheduled fault.
-        after = None, KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
-        /// Probability that only a random majority of the nodes recovers when the faults end. The remaining
-        /// nodes stay crashed, or cannot communicate with the recovered nodes. By default, all nodes recover.
-        core = None, KeyKind::Probability;
-    },
-};
-
-pub const CHECK: Section = Section {
-    name: "check",
-    doc: "Settings for the checks and measurements of a run.",
-    keys: keys! {
-        /// Consistency levels that the client history must satisfy. Each level has its own check. The default
-        /// level is the one that the protocol guarantees with its settings. If reads may be stale, the
-        /// default level is usually `linearizable-writes` instead of `linearizable`.
-        levels = None, KeyKind::Names(ScenarioItem::Level);
-        /// If true, the run checks operations as they complete, and ends at the first violation. Failing runs
-        /// then end sooner with the same verdict, but the check takes longer. By default, the history is
-        /// checked after the run.
-        stop_at_violation = None, KeyKind::Bool;
-        /// Measurements to collect in every run. Measurements never change the verdict. The measurement
-        /// `durability` finds lost writes and dirty reads. The measurement `staleness` finds stale reads. The
-        /// measurement `outage` is the longest time in which no operation completed. If a limit ends a run
-        /// early, the run is not measured. By default, nothing is measured.
-        measure = None, KeyKind::Names(ScenarioItem::Measure);
-    },
-};
-
 pub const COMPARE: Section = Section {
     name: "compare",
     doc: "Settings of `atropos compare`.",
@@ -180,30 +108,6 @@ pub const CONTESTANT: Section = Section {
         /// Name of the contestant, which can contain letters, digits, `-`, `_`, `.` and `+`. The default name
         /// is the name of the protocol.
         name = None, KeyKind::Text;
-    },
-};
-
-pub const EXPECT: Section = Section {
-    name: "expect",
-    doc: "Expected result of the scenario. The exit code is 0 if the result is as expected, and 1 otherwise. \
-          Each `[[expect]]` table of a scenario contains either the expected \
-          `verdict` of all runs, or an observation that at least one run must show (`sometimes`). In a \
-          comparison, each contestant can have its own expected verdict.",
-    keys: keys! {
-        /// Expected verdict of every run. If `check` is set, the verdict applies only to that check.
-        verdict = None, KeyKind::Choice(&VERDICTS);
-        /// Verdict, fault or other event that must occur in at least one run of a sweep.
-        sometimes = None, KeyKind::Name(ScenarioItem::Observation);
-        /// Nodes on which the event in `sometimes` must occur, such as "leader", [0, 1] or
-        /// "zone:eu-west-1/a". Only the events `crashes` and `pauses` accept a target. By default, the event
-        /// can occur on any node.
-        target = None, KeyKind::Target;
-        /// Name of the check that must have the expected verdict. By default, the overall verdict of the
-        /// run must be as expected.
-        check = None, KeyKind::Name(ScenarioItem::Check);
-        /// Names of the contestants to which this `[[expect]]` table applies. By default, the table applies
-        /// to all contestants.
-        contestants = None, KeyKind::Contestants;
     },
 };
 
@@ -247,27 +151,3 @@ pub fn is_reserved_name(name: &str, protocols: &[ProtocolSpec]) -> bool {
     [TOP, CONTESTANT].iter().flat_map(|section| section.keys).any(|key| key.name == name)
         || list_sections(protocols).iter().any(|entry| entry.section.name == name)
 }
-
-/// An event that the key `sometimes` can require, such as `crashes`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct ExpectedEvent {
-    pub name: &'static str,
-    /// Describes the event, such as "An operation succeeded."
-    pub doc: &'static str,
-}
-
-pub static OBSERVATIONS: LazyLock<Vec<ExpectedEvent>> = LazyLock::new(|| {
-    let mut observations = vec![
-        ExpectedEvent { name: "valid", doc: "The verdict of the run, or of its `check`, is `valid`." },
-        ExpectedEvent { name: "invalid", doc: "The verdict of the run, or of its `check`, is `invalid`." },
-        ExpectedEvent { name: "unknown", doc: "The verdict of the run, or of its `check`, is `unknown`." },
-        ExpectedEvent { name: "leader_change", doc: "More than one term had a leader." },
-        ExpectedEvent { name: "ok", doc: "An operation succeeded." },
-        ExpectedEvent { name: "fail", doc: "An operation failed without an effect." },
-        ExpectedEvent { name: "info", doc: "The outcome of an operation is unknown." },
-    ];
-    for counter in COUNTERS.iter().filter(|counter| counter.is_fault) {
-        observations.extend(counter.names.iter().map(|name| ExpectedEvent { name, doc: counter.doc }));
-    }
-    observations
-});

@@ -258,6 +258,17 @@ pub enum DiskFault {
     Rots,
 }
 
+impl DiskFault {
+    pub(crate) fn damages_durable_data(self) -> bool {
+        matches!(self, DiskFault::Lies | DiskFault::Rots)
+    }
+
+    /// A slow sync can outlast its fault. Without faults, a sync takes at most `max_sync`.
+    pub(crate) fn max_effect_after_end(self, max_sync: SimDuration) -> SimDuration {
+        if let DiskFault::Slow { factor, by } = self { max_sync * factor + by } else { SimDuration::ZERO }
+    }
+}
+
 #[derive(Clone, Default, Debug)]
 pub(crate) struct ActiveDiskFaults {
     /// After the first disk fault, the simulator schedules every sync, even if syncs take no time.

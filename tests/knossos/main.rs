@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use atropos::check::{Budget, ModelName, NilReads, Specification, Verdict, judge};
 use atropos::history::{
-    Format, Function, History, Operation, Outcome, ReadOptions, Value, read, write_jsonl,
+    Completion, Format, Function, History, HistoryOperation, ReadOptions, Value, read, write_jsonl,
 };
 use clojure::{Edn, read_all};
 use folder::Folder;
@@ -34,16 +34,16 @@ const MODELS: [ModelName; 7] = [
 ];
 
 /// The reason why the verdict of Knossos may differ for a history with `operation`.
-fn difference(model: ModelName, operation: &Operation) -> Option<&'static str> {
-    let Operation { f, output, outcome, .. } = operation;
+fn difference(model: ModelName, operation: &HistoryOperation) -> Option<&'static str> {
+    let HistoryOperation { f, output, outcome, .. } = operation;
     match (model, f, outcome) {
-        (ModelName::Set, Function::Read, Outcome::Ok) if output.is_nil() => Some(
+        (ModelName::Set, Function::Read, Completion::Ok) if output.is_nil() => Some(
             "a read of a set returns nil: Knossos compares nil with the set, atropos treats the result as unknown",
         ),
-        (_, Function::Dequeue, Outcome::Ok) if output.is_nil() => {
+        (_, Function::Dequeue, Completion::Ok) if output.is_nil() => {
             Some("a dequeue returns nil: Knossos looks for the element nil, atropos expects an empty queue")
         }
-        (ModelName::FifoQueue, Function::Dequeue, Outcome::Info) => Some(
+        (ModelName::FifoQueue, Function::Dequeue, Completion::Info) => Some(
             "a dequeue has no response: Knossos assumes no effect, atropos allows that it removed an element",
         ),
         _ => None,
@@ -71,11 +71,14 @@ fn knossos(model: ModelName, initial: i64) -> Model {
 }
 
 /// The operations without the outputs that `export` may change, which are those of operations with an input.
-fn operations(history: &History) -> Vec<Operation> {
+fn operations(history: &History) -> Vec<HistoryOperation> {
     let operations = history.operations().unwrap().into_iter();
-    let keeps_output = |o: &Operation| o.input.is_nil() || o.f == Function::Txn;
+    let keeps_output = |o: &HistoryOperation| o.input.is_nil() || o.f == Function::Txn;
     operations
-        .map(|o| Operation { output: if keeps_output(&o) { o.output.clone() } else { Value::Nil }, ..o })
+        .map(|o| HistoryOperation {
+            output: if keeps_output(&o) { o.output.clone() } else { Value::Nil },
+            ..o
+        })
         .collect()
 }
 

@@ -3,14 +3,14 @@
 use super::*;
 use atropos::base::keys::Target;
 use atropos::faults::{MessageEffect, MessageFault};
-use atropos::network::{Effect, LinkOverride};
+use atropos::network::{LinkEffect, LinkOverride};
 
 fn node(id: u32) -> Option<Target> {
     Some(Target::Nodes(vec![NodeId(id)]))
 }
 
 /// A fault of the link from node 0 to node 1.
-fn link_fault(effect: Effect) -> Action {
+fn link_fault(effect: LinkEffect) -> Action {
     Action::Links { from: node(0), to: node(1), effect }
 }
 
@@ -19,7 +19,7 @@ fn clogged_link_holds_messages_and_releases_them_in_order() {
     let links = LinkConfig { latency: Latency::Uniform { min: MS(1), max: MS(8) }, ..LinkConfig::default() };
     let stream = Stream::of(200);
     let calm = stream.over(links.clone(), Vec::new());
-    let notes = stream.over(links, vec![fault(MS(50), MS(50), link_fault(Effect::Clog))]);
+    let notes = stream.over(links, vec![fault(MS(50), MS(50), link_fault(LinkEffect::Clog))]);
     let within = |at: SimTime| at >= self::at(MS(50)) && at < self::at(MS(100));
     assert!(notes.arrived.iter().all(|(at, _)| !within(*at)), "the link delivers nothing during the clog");
     let expected: Vec<u64> = calm.numbers();
@@ -33,7 +33,7 @@ fn clogged_link_holds_messages_and_releases_them_in_order() {
 #[test]
 fn message_due_as_a_clog_ends_does_not_overtake() {
     // A message arrives every millisecond, so one arrives exactly when the clog ends.
-    let notes = Stream::of(100).over(constant(5), vec![fault(MS(20), MS(20), link_fault(Effect::Clog))]);
+    let notes = Stream::of(100).over(constant(5), vec![fault(MS(20), MS(20), link_fault(LinkEffect::Clog))]);
     assert_eq!(notes.numbers(), (0..100).collect::<Vec<u64>>());
     assert_eq!(notes.arrived.iter().filter(|(now, _)| *now == at(MS(40))).count(), 21);
 }
@@ -41,10 +41,10 @@ fn message_due_as_a_clog_ends_does_not_overtake() {
 #[test]
 fn overlapping_clogs_hold_messages_until_the_last_ends() {
     let faults = vec![
-        fault(MS(20), MS(20), link_fault(Effect::Clog)),
-        fault(MS(30), MS(30), link_fault(Effect::Clog)),
+        fault(MS(20), MS(20), link_fault(LinkEffect::Clog)),
+        fault(MS(30), MS(30), link_fault(LinkEffect::Clog)),
         // The opposite direction carries no messages.
-        fault(MS(70), MS(10), Action::Links { from: node(1), to: None, effect: Effect::Clog }),
+        fault(MS(70), MS(10), Action::Links { from: node(1), to: None, effect: LinkEffect::Clog }),
     ];
     let notes = Stream::of(100).over(constant(5), faults);
     assert_eq!(notes.numbers(), (0..100).collect::<Vec<u64>>());
@@ -56,8 +56,11 @@ fn overlapping_clogs_hold_messages_until_the_last_ends() {
 /// A recurring clog may select another link before it ends.
 #[test]
 fn clog_releases_messages_when_it_moves_to_another_link() {
-    let mut clog =
-        fault(US(10_500), MS(50), Action::Links { from: Some(Target::Next), to: None, effect: Effect::Clog });
+    let mut clog = fault(
+        US(10_500),
+        MS(50),
+        Action::Links { from: Some(Target::Next), to: None, effect: LinkEffect::Clog },
+    );
     (clog.when.every, clog.when.until) = (Some(MS(20).into()), at(MS(60)));
     // The clog affects messages of node 1 from 10.5 ms, of node 0 from 30.5 ms, and of node 1 from 50.5 ms.
     let notes = Stream::of(100).over(constant(5), vec![clog]);
@@ -67,7 +70,7 @@ fn clog_releases_messages_when_it_moves_to_another_link() {
 
 #[test]
 fn slow_link_adds_latency_only_during_the_fault() {
-    let slow = fault(US(50_500), MS(50), link_fault(Effect::Slow(MS(30))));
+    let slow = fault(US(50_500), MS(50), link_fault(LinkEffect::Slow(MS(30))));
     let notes = Stream::of(200).over(constant(5), vec![slow]);
     for (arrived, Packet { number, .. }) in &notes.arrived {
         let slowed = (50..100).contains(number);
@@ -89,20 +92,20 @@ fn degraded_link_matches_its_configured_rates() {
     let inside = |number: u64| (50_000..150_000).contains(&number);
     let hits = |notes: &Notes| notes.counters.messages_degraded;
 
-    let notes = degraded(Effect::Lose(chance(0.2)));
+    let notes = degraded(LinkEffect::Lose(chance(0.2)));
     assert_binomial("lost", hits(&notes), n, 0.2);
     assert_eq!((notes.lost(Loss::Degraded).len() as u64, notes.counters.messages_lost), (hits(&notes), 0));
     assert_eq!(notes.numbers().iter().filter(|number| !inside(**number)).count(), 100_000);
 
-    let notes = degraded(Effect::Duplicate(chance(0.2)));
+    let notes = degraded(LinkEffect::Duplicate(chance(0.2)));
     assert_binomial("duplicated", hits(&notes), n, 0.2);
     assert_eq!((notes.arrived.len() as u64, notes.counters.messages_duplicated), (200_000 + hits(&notes), 0));
 
-    let notes = degraded(Effect::Corrupt(chance(0.2)));
+    let notes = degraded(LinkEffect::Corrupt(chance(0.2)));
     assert_binomial("corrupted", hits(&notes), n, 0.2);
     assert_eq!((notes.arrived.len() as u64, notes.counters.messages_corrupted), (200_000 - hits(&notes), 0));
 
-    let notes = degraded(Effect::Reorder(chance(0.2), MS(3)));
+    let notes = degraded(LinkEffect::Reorder(chance(0.2), MS(3)));
     assert_binomial("reordered", hits(&notes), n, 0.2);
     let late = |(now, packet): &&(SimTime, Packet)| *now == stream.sent(packet.number) + MS(8);
     let late: Vec<u64> = notes.arrived.iter().filter(late).map(|(_, packet)| packet.number).collect();
@@ -112,7 +115,7 @@ fn degraded_link_matches_its_configured_rates() {
 
     // The transmission of 100 bytes takes 50 µs, and 80 µs with reduced bandwidth.
     let wide = LinkConfig { bandwidth: Some(2_000_000), ..constant(5) };
-    let narrow = fault(US(5_000_050), US(10_000_000), link_fault(Effect::Narrow(1_250_000)));
+    let narrow = fault(US(5_000_050), US(10_000_000), link_fault(LinkEffect::Narrow(1_250_000)));
     let notes = stream.over(wide, vec![narrow]);
     assert_eq!(hits(&notes), 100_000);
     for (now, Packet { number, .. }) in &notes.arrived {
@@ -125,7 +128,7 @@ fn degraded_link_matches_its_configured_rates() {
 #[test]
 fn slow_link_also_delays_duplicates() {
     let window = |effect| fault(US(50_500), MS(50), link_fault(effect));
-    let (slow, duplicate) = (window(Effect::Slow(MS(30))), window(Effect::Duplicate(chance(1.0))));
+    let (slow, duplicate) = (window(LinkEffect::Slow(MS(30))), window(LinkEffect::Duplicate(chance(1.0))));
     for faults in [vec![slow.clone(), duplicate.clone()], vec![duplicate, slow]] {
         let notes = Stream::of(200).over(constant(5), faults);
         let took = |at: &SimTime, number| at.since(Stream::of(200).sent(number));
@@ -151,7 +154,7 @@ fn message_delay_also_applies_to_duplicates() {
 
 #[test]
 fn overlapping_slow_link_faults_do_not_add_up() {
-    let mut slow = fault(US(10_500), MS(50), link_fault(Effect::Slow(MS(30))));
+    let mut slow = fault(US(10_500), MS(50), link_fault(LinkEffect::Slow(MS(30))));
     slow.when.every = Some(MS(20).into());
     slow.when.until = at(MS(60));
     let notes = Stream::of(200).over(constant(5), vec![slow]);

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
-use atropos::network::{Effect, LossBursts};
+use atropos::network::{LinkEffect, LossBursts};
 
 const STREAM: Stream = Stream::of(20_000);
 
@@ -69,8 +69,8 @@ fn packet_loss_does_not_change_other_packets() {
         let action = Action::Links { from: None, to: None, effect };
         STREAM.over(base(), vec![fault(MS(0), MS(100_000), action)])
     };
-    assert_only_removes_packets("degrade loss", &degrade(Effect::Lose(chance(0.1))), 500);
-    assert_only_removes_packets("degrade corrupt", &degrade(Effect::Corrupt(chance(0.1))), 500);
+    assert_only_removes_packets("degrade loss", &degrade(LinkEffect::Lose(chance(0.1))), 500);
+    assert_only_removes_packets("degrade corrupt", &degrade(LinkEffect::Corrupt(chance(0.1))), 500);
     // Without a buffer, a packet is lost if the link is busy. The transmission of 100 bytes takes 2 ms.
     let full = LinkConfig { bandwidth: Some(50_000), buffer: Some(0), ..base() };
     let notes = STREAM.over(full, Vec::new());

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use super::{KeyKind, Settings, parse_duration};
+use super::{KeyKind, Settings, Target, parse_duration};
 use crate::base::{Latency, NodeId, Probability, SimDuration};
 
 /// Declares a struct with the settings of a protocol. Each field contains the value of a scenario key.
@@ -42,6 +42,7 @@ use crate::base::{Latency, NodeId, Probability, SimDuration};
 /// size: u32 = 5, KeyKind::count(1..=9, "nodes");               // number of nodes from 1 to 9, by default 5
 /// sync: Latency = Latency::ZERO, KeyKind::Latency, "\"1ms\"";  // by default 1 ms in scenarios, but 0 in code
 /// limit: Option<u64> = None, KeyKind::count(1..=9, "nodes");   // key without a default
+/// is_fast: bool = const { true };                              // default that changes no fingerprint
 /// size: u32 => nodes;                                          // always the value `nodes`, without a key
 /// mix: Mix => Mix::read(settings), Mix::KEYS;                  // struct `Mix` with its own scenario keys
 /// ```
@@ -243,6 +244,9 @@ setting!(bool, bool, |flag| flag, bool, KeyKind::Bool);
 setting!(SimDuration, &'static str, |text| parse_default_duration(text), duration);
 setting!(Latency, &'static str, |text| parse_default_duration(text).into(), latency, KeyKind::Latency);
 setting!(Probability, f64, |share| parse_default_probability(share), probability, KeyKind::Probability);
+setting!(String, &'static str, |text| text.to_owned(), text, KeyKind::Text);
+setting!(Vec<String>, Infallible, |none| match none {}, texts);
+setting!(Target, Infallible, |none| match none {}, target, KeyKind::Target);
 setting!(Vec<NodeId>, Infallible, |none| match none {}, nodes, KeyKind::Nodes);
 
 impl<T: SettingType> SettingType for Option<T> {

@@ -11,11 +11,11 @@ use std::ops::Index;
 use crate::base::HashTable;
 pub(super) use crate::check::automaton::NONE;
 use crate::check::{ModelName, NilReads, Specification};
-use crate::history::{Function, Operation, Outcome, SourceMap, Value, shorten_text};
+use crate::history::{Completion, Function, HistoryOperation, SourceMap, Value, shorten_text};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HistoryOperations<'o> {
-    pub(super) all: &'o [Operation],
+    pub(super) all: &'o [HistoryOperation],
     pub(super) names: &'o SourceMap,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct ThinAirRead {
     pub(super) failed_write: u32,
 }
 
-fn find_written_value(operation: &Operation) -> Option<&Value> {
+fn find_written_value(operation: &HistoryOperation) -> Option<&Value> {
     match operation.f {
         Function::Write | Function::Put => Some(&operation.input),
         Function::Cas => operation.input.as_pair().map(|(_, new)| new),
@@ -70,10 +70,10 @@ fn find_written_value(operation: &Operation) -> Option<&Value> {
     }
 }
 
-pub(super) fn find_read_value(operation: &Operation) -> Option<&Value> {
+pub(super) fn find_read_value(operation: &HistoryOperation) -> Option<&Value> {
     match (&operation.f, operation.outcome) {
-        (Function::Read | Function::Get, Outcome::Ok) => Some(&operation.output),
-        (Function::Cas, Outcome::Ok) => operation.input.as_pair().map(|(old, _)| old),
+        (Function::Read | Function::Get, Completion::Ok) => Some(&operation.output),
+        (Function::Cas, Completion::Ok) => operation.input.as_pair().map(|(old, _)| old),
         _ => None,
     }
 }
@@ -94,9 +94,9 @@ impl HistoryOperations<'_> {
 }
 
 impl Index<u32> for HistoryOperations<'_> {
-    type Output = Operation;
+    type Output = HistoryOperation;
 
-    fn index(&self, operation: u32) -> &Operation {
+    fn index(&self, operation: u32) -> &HistoryOperation {
         &self.all[operation as usize]
     }
 }
@@ -107,7 +107,9 @@ impl<'o> KeyAccesses<'o> {
         if !matches!(model, ModelName::Register | ModelName::CasRegister | ModelName::Kv) {
             return Err(format!("this check needs registers, but the model is {model}"));
         }
-        if let Some(Operation { process, .. }) = operations.all.iter().find(|o| o.f == Function::Append) {
+        if let Some(HistoryOperation { process, .. }) =
+            operations.all.iter().find(|o| o.f == Function::Append)
+        {
             let why = "appends to a value, but this check supports only reads, writes and cas";
             return Err(format!("process {process} {why}"));
         }
@@ -176,7 +178,7 @@ impl<'o> RegisterAccessesBuilder<'o> {
             }
             self.written.push((key, NONE));
             let Some(value) = find_written_value(operation) else { continue };
-            if operation.outcome == Outcome::Fail {
+            if operation.outcome == Completion::Fail {
                 self.sources.get_or_insert_with((key, value), || WriterOfValue::Failed(index));
                 continue;
             }
@@ -207,7 +209,7 @@ impl<'o> RegisterAccessesBuilder<'o> {
         for (index, operation) in (0..).zip(operations) {
             let (_, version) = self.written[index as usize];
             // The check ignores a write without a response, unless a client read the written value.
-            if operation.outcome == Outcome::Ok || is_read.get(version as usize) == Some(&true) {
+            if operation.outcome == Completion::Ok || is_read.get(version as usize) == Some(&true) {
                 let next = self.accesses.sessions.len() as u32;
                 let session = *open_sessions.get_or_insert_with(operation.process, || next);
                 self.accesses.sessions.extend((session == next).then(Vec::new));
@@ -222,7 +224,7 @@ impl<'o> RegisterAccessesBuilder<'o> {
                     self.add_access(index, session, version, false);
                 }
             }
-            if operation.outcome == Outcome::Info {
+            if operation.outcome == Completion::Info {
                 open_sessions.remove(&operation.process);
             }
         }
@@ -275,11 +277,11 @@ pub(super) type EventTime = u32;
 
 pub(super) const NEVER: EventTime = u32::MAX;
 
-pub(super) fn find_invocation_time(operation: &Operation) -> EventTime {
+pub(super) fn find_invocation_time(operation: &HistoryOperation) -> EventTime {
     operation.invoked as EventTime + 1
 }
 
-pub(super) fn find_completion_time(operation: &Operation) -> EventTime {
+pub(super) fn find_completion_time(operation: &HistoryOperation) -> EventTime {
     operation.returned.map_or(NEVER, |index| index as EventTime + 1)
 }
 
@@ -328,7 +330,8 @@ impl Timelines {
                 continue;
             }
             let (operation, invoked) = (version.operation, accesses.find_invocation_of_write(number));
-            let write = accesses.operations.all.get(operation as usize).filter(|w| w.outcome == Outcome::Ok);
+            let write =
+                accesses.operations.all.get(operation as usize).filter(|w| w.outcome == Completion::Ok);
             let acknowledged = write.map_or(NEVER, find_completion_time);
             let confirmed = if version.is_initial_version() { 0 } else { acknowledged };
             let (first_read, last_read) = (NEVER, 0);

@@ -21,7 +21,7 @@ use super::graph::CausalOrder;
 use super::sessions::{SessionConstraints, SessionGuaranteeChecker};
 use super::{Level, LevelResult, causal};
 use crate::check::{CheckInput, Specification};
-use crate::history::{Function, Operation, Outcome};
+use crate::history::{Completion, Function, HistoryOperation};
 
 /// With more than `MANY_SESSIONS` sessions, [`Level::Causal`] is faster than [`Level::CausalConvergent`].
 const MANY_SESSIONS: usize = 200;
@@ -167,7 +167,7 @@ impl WriteOrder {
 
     /// A compare-and-set must directly follow the write of the value that the compare-and-set replaces.
     fn is_cas_legal(&self, all: &KeyAccesses<'_>, write: &KeyAccess, read: Option<&KeyAccess>) -> bool {
-        let Operation { f, input, .. } = &all.operations[write.operation];
+        let HistoryOperation { f, input, .. } = &all.operations[write.operation];
         let Some((old, _)) = input.as_pair().filter(|_| *f == Function::Cas) else { return true };
         let previous = self.previous[write.version as usize];
         let has_old_value = || previous != NONE && all.written_value(previous) == Some(old);
@@ -180,7 +180,7 @@ fn find_first_completion_per_version(accesses: &KeyAccesses<'_>) -> Vec<EventTim
     let mut first: Vec<EventTime> = initial.collect();
     for access in &accesses.all {
         let operation = &accesses.operations[access.operation];
-        if operation.outcome == Outcome::Ok {
+        if operation.outcome == Completion::Ok {
             let first = &mut first[access.version as usize];
             *first = find_completion_time(operation).min(*first);
         }

@@ -10,7 +10,7 @@
 //!
 //! **Limits.** A stale last read counts as a lost write. Clients must read all keys after the last fault.
 
-use super::Violation;
+use super::LevelViolation;
 use super::accesses::{
     EventTime, HistoryOperations, KeyAccesses, NEVER, NONE, TimedRead, TimedVersion, Timeline, Timelines,
     find_completion_time, find_invocation_time,
@@ -19,7 +19,7 @@ use super::explanation::EXAMPLES;
 use super::fenwick::FenwickTree;
 use crate::base::HashTable;
 use crate::check::{CheckInput, ModelName, Specification, Verdict};
-use crate::history::{Function, Operation, Outcome, SourceMap, Value};
+use crate::history::{Completion, Function, HistoryOperation, SourceMap, Value};
 
 /// Each list contains indexes of operations.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -44,13 +44,13 @@ pub struct Durability {
     pub dirty: Vec<usize>,
     /// An unexpected read returned a value that no client had written.
     pub unexpected: Vec<usize>,
-    pub examples: Vec<Violation>,
+    pub examples: Vec<LevelViolation>,
     pub note: Option<String>,
 }
 
 impl Durability {
     /// The model must be a register or a set. Each returned value must be written only once.
-    pub fn of(operations: &[Operation], spec: &Specification) -> Result<Self, String> {
+    pub fn of(operations: &[HistoryOperation], spec: &Specification) -> Result<Self, String> {
         DurabilityCheck::check_writes(HistoryOperations { all: operations, names: SourceMap::EMPTY }, spec)
     }
 
@@ -170,7 +170,7 @@ impl DurabilityCheck<'_> {
         if count <= EXAMPLES {
             let story = tell(pair.map(|operation| self.operations.describe_operation(operation)));
             let operations = pair.map(|operation| operation as usize).to_vec();
-            self.found.examples.push(Violation { story, operations });
+            self.found.examples.push(LevelViolation { story, operations });
         }
     }
 
@@ -184,13 +184,13 @@ impl DurabilityCheck<'_> {
         let adds = || (0..).zip(operations.all).filter(|(_, operation)| operation.f != Function::Read);
         for (index, add) in adds() {
             let element = elements.get_or_insert_with(&add.input, SetElement::default);
-            if add.outcome == Outcome::Fail {
+            if add.outcome == Completion::Fail {
                 element.failed_add = Some(index);
                 continue;
             }
             element.added.get_or_insert(find_invocation_time(add));
-            element.is_acknowledged |= add.outcome == Outcome::Ok;
-            self.found.acknowledged += u64::from(add.outcome == Outcome::Ok);
+            element.is_acknowledged |= add.outcome == Completion::Ok;
+            self.found.acknowledged += u64::from(add.outcome == Completion::Ok);
         }
         self.found.reads = reads.len() as u64;
         for element in reads.last().iter().flat_map(|(_, elements)| *elements) {
@@ -201,13 +201,13 @@ impl DurabilityCheck<'_> {
         for (index, add) in adds() {
             let Some(element) = elements.get(&&add.input) else { continue };
             match add.outcome {
-                Outcome::Ok if !element.is_in_last_read => match last {
+                Completion::Ok if !element.is_in_last_read => match last {
                     Some(last) if find_completion_time(add) < find_invocation_time(&operations[last]) => {
                         self.report_lost_write(index, last, "did not return it");
                     }
                     _ => self.found.unread.extend((!element.is_read).then_some(index as usize)),
                 },
-                Outcome::Info if element.is_read && !element.is_acknowledged => {
+                Completion::Info if element.is_read && !element.is_acknowledged => {
                     self.found.recovered.push(index as usize);
                 }
                 _ => {}
@@ -253,7 +253,7 @@ impl DurabilityCheck<'_> {
         for &read in found.unexpected.iter().take(EXAMPLES) {
             let read_text = operations.describe_operation(read as u32);
             let story = format!("{read_text}, returned a value that was never written");
-            found.examples.push(Violation { story, operations: vec![read] });
+            found.examples.push(LevelViolation { story, operations: vec![read] });
         }
         let reads = found.reads;
         let Durability { lost, unread, recovered, late, resurrected, failed_seen, dirty, unexpected, .. } =
@@ -317,7 +317,8 @@ struct SetElement {
 }
 
 fn list_reads_of_set(operations: HistoryOperations<'_>) -> Result<Vec<(u32, &[Value])>, String> {
-    let reads = (0..).zip(operations.all).filter(|(_, o)| o.f == Function::Read && o.outcome == Outcome::Ok);
+    let reads =
+        (0..).zip(operations.all).filter(|(_, o)| o.f == Function::Read && o.outcome == Completion::Ok);
     let reads = reads.filter_map(|(index, read)| match &read.output {
         Value::Nil => None,
         Value::List(elements) => Some(Ok((index, &**elements))),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::accesses::{KeyAccesses, ThinAirRead, find_read_value};
 use super::graph::{Edge, EdgeReason};
 use super::sessions::OrderConstraints;
-use super::{Level, LevelResult, Violation};
+use super::{Level, LevelResult, LevelViolation};
 use crate::history::Value;
 
 /// A report explains at most `EXAMPLES` violations of each kind.
@@ -36,7 +36,7 @@ impl KeyAccesses<'_> {
         LevelResult::new_invalid(level, violations as u64, examples)
     }
 
-    fn explain_thin_air_read(&self, read: &ThinAirRead) -> Violation {
+    fn explain_thin_air_read(&self, read: &ThinAirRead) -> LevelViolation {
         let (operations, names) = (self.operations, self.operations.names);
         let operation = &operations[read.operation];
         let value = find_read_value(operation).map_or("nil".to_owned(), Value::to_short_text);
@@ -46,22 +46,26 @@ impl KeyAccesses<'_> {
             format!("but the write by {} failed", names.describe_process(failed.process))
         });
         let story = format!("{} read {value}{key}, {why}", names.describe_process(operation.process));
-        Violation::new(story, failed_write.map(|_| read.failed_write as usize), read.operation as usize)
+        LevelViolation::new(story, failed_write.map(|_| read.failed_write as usize), read.operation as usize)
     }
 
-    fn explain_stale_read(&self, edge: &Edge) -> Violation {
+    fn explain_stale_read(&self, edge: &Edge) -> LevelViolation {
         let (order, newer) = (self.explain_ordering_edge(edge), self.describe_value(edge.from));
         let story = format!("{order}, although {newer} is newer");
-        Violation::new(story, self.find_writing_operation(edge.from), self[edge.proof].operation as usize)
+        LevelViolation::new(
+            story,
+            self.find_writing_operation(edge.from),
+            self[edge.proof].operation as usize,
+        )
     }
 
-    fn explain_causal_cycle(&self, read: u32) -> Violation {
+    fn explain_causal_cycle(&self, read: u32) -> LevelViolation {
         let (process, value) = (self.describe_process_of_access(read), self.describe_value_and_key(read));
         let story = format!("{process} read {value}, but the write of this value depends on the read");
-        Violation::new(story, self.find_writing_operation(read), self[read].operation as usize)
+        LevelViolation::new(story, self.find_writing_operation(read), self[read].operation as usize)
     }
 
-    fn explain_ordering_cycle(&self, edge: &Edge, rest: &[Edge]) -> Violation {
+    fn explain_ordering_cycle(&self, edge: &Edge, rest: &[Edge]) -> LevelViolation {
         let mut story = self.explain_ordering_edge(edge);
         if edge.reason != EdgeReason::ReadsFrom {
             let (from, to) = (self.describe_value_and_key(edge.from), self.describe_value(edge.to));
@@ -74,7 +78,11 @@ impl KeyAccesses<'_> {
         }
         let proof = |edge: &Edge| self[edge.proof].operation as usize;
         let path = rest.iter().flat_map(|edge| [self.find_writing_operation(edge.from), Some(proof(edge))]);
-        Violation::new(story, path.chain([self.find_writing_operation(edge.from)]).flatten(), proof(edge))
+        LevelViolation::new(
+            story,
+            path.chain([self.find_writing_operation(edge.from)]).flatten(),
+            proof(edge),
+        )
     }
 
     fn explain_ordering_edge(&self, edge: &Edge) -> String {
@@ -121,11 +129,11 @@ impl KeyAccesses<'_> {
     }
 }
 
-impl Violation {
+impl LevelViolation {
     /// The list of operations ends with `culprit` and has no duplicates.
     pub(super) fn new(story: String, others: impl IntoIterator<Item = usize>, culprit: usize) -> Self {
         let mut known = BTreeSet::from([culprit]);
         let others = others.into_iter().filter(|&other| known.insert(other));
-        Violation { story, operations: others.chain([culprit]).collect() }
+        LevelViolation { story, operations: others.chain([culprit]).collect() }
     }
 }

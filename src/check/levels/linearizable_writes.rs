@@ -9,7 +9,7 @@
 //! **Limits.** The check ignores the order of each session, although ZooKeeper guarantees this order.
 
 use crate::check::{CheckInput, ReportedOperation, Specification};
-use crate::history::{Event, History, HistoryError, Kind, Operation, Outcome};
+use crate::history::{Completion, Event, History, HistoryError, HistoryOperation, Kind};
 
 #[derive(Debug)]
 pub struct LinearizableWritesCheck {
@@ -22,7 +22,8 @@ pub struct LinearizableWritesCheck {
 impl LinearizableWritesCheck {
     pub fn new(history: &History, specification: &Specification) -> Result<Self, HistoryError> {
         let operations = history.operations()?;
-        let is_read = |operation: &&Operation| operation.f.is_read() && operation.outcome == Outcome::Ok;
+        let is_read =
+            |operation: &&HistoryOperation| operation.f.is_read() && operation.outcome == Completion::Ok;
         let reads = || operations.iter().filter(is_read);
         let mut events = history.events.clone();
         // The moved reads are all open at the same time, so each read needs its own process.
@@ -138,9 +139,9 @@ mod tests {
     fn has_linearizable_writes(small: &SmallHistory) -> bool {
         let (mut changes, mut reads) = (Vec::new(), Vec::new());
         for operation in small.history.operations().unwrap() {
-            let returned = operation.returned.filter(|_| operation.outcome == Outcome::Ok);
+            let returned = operation.returned.filter(|_| operation.outcome == Completion::Ok);
             let (from, to) = match (&operation.f, operation.input.as_pair()) {
-                _ if operation.outcome == Outcome::Fail => continue,
+                _ if operation.outcome == Completion::Fail => continue,
                 (Function::Read, _) => {
                     reads.extend(returned.map(|returned| (operation.output.clone(), returned)));
                     continue;

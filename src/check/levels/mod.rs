@@ -44,12 +44,12 @@ pub struct LevelResult {
     pub algorithm: &'static str,
     /// `violations` is 1 if the check stops at the first violation.
     pub violations: u64,
-    pub examples: Vec<Violation>,
+    pub examples: Vec<LevelViolation>,
     pub note: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Violation {
+pub struct LevelViolation {
     pub story: String,
     /// The last operation in the list violates the consistency level.
     pub operations: Vec<usize>,
@@ -65,14 +65,14 @@ impl LevelResult {
         LevelResult { verdict: Verdict::Unknown, note: Some(note.into()), ..Self::new_valid(level) }
     }
 
-    fn new_invalid(level: Level, violations: u64, examples: Vec<Violation>) -> Self {
+    fn new_invalid(level: Level, violations: u64, examples: Vec<LevelViolation>) -> Self {
         LevelResult { verdict: Verdict::Invalid, violations, examples, ..Self::new_valid(level) }
     }
 
     pub fn from_linearizability_report(report: &Report) -> LevelResult {
         let (level, note) = (Level::Linearizable, report.note.as_deref());
         let stories = report.first_impossible.iter().map(|first| format!("no legal order explains {first}"));
-        let examples = stories.map(|story| Violation { story, operations: Vec::new() });
+        let examples = stories.map(|story| LevelViolation { story, operations: Vec::new() });
         match report.verdict {
             Verdict::Valid => Self { note: report.note.clone(), ..Self::new_valid(level) },
             Verdict::Unknown => Self::new_unknown(level, note.unwrap_or("the search stopped early")),

@@ -25,7 +25,7 @@ use super::fenwick::FenwickTree;
 use super::require_ascending_event_times;
 use crate::base::SimDuration;
 use crate::check::Specification;
-use crate::history::{Event, History, Operation};
+use crate::history::{Event, History, HistoryOperation};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Staleness {
@@ -79,7 +79,11 @@ impl fmt::Display for StalenessBounds {
 
 impl Staleness {
     /// The objects must be registers. Each returned value must have only one writer.
-    pub fn of(history: &History, operations: &[Operation], objects: &Specification) -> Result<Self, String> {
+    pub fn of(
+        history: &History,
+        operations: &[HistoryOperation],
+        objects: &Specification,
+    ) -> Result<Self, String> {
         let operations = HistoryOperations { all: operations, names: history.file_positions() };
         let accesses = KeyAccesses::new(operations, objects)?;
         let registers = Timelines::new(&accesses);

@@ -17,7 +17,7 @@ use super::events::{EventList, SortedEvents};
 use crate::check::automaton::{Automaton, EffectId, NONE, STATES_BYTES_MIN, StateId};
 use crate::check::partition::{NEVER, OperationEntry};
 use crate::check::{Budget, CheckInput, HistoryPartition};
-use crate::history::Operation;
+use crate::history::HistoryOperation;
 
 /// Chooses the operations that the search tries next. Operations are numbered in order of return.
 pub(super) trait OperationChooser {
@@ -268,7 +268,8 @@ pub(crate) struct GeneralSearchRules {
 
 impl GeneralSearchRules {
     pub(super) fn new(case: &CheckInput, partition: &HistoryPartition, chronology: &SortedEvents) -> Self {
-        let operation = |entry: &OperationEntry| -> &Operation { &case.operations[entry.source as usize] };
+        let operation =
+            |entry: &OperationEntry| -> &HistoryOperation { &case.operations[entry.source as usize] };
         let mut operations = partition.entries.iter().map(operation);
         let mut automaton = Automaton::new(&*case.model, Some(&mut operations));
         let mut class = |entry: &OperationEntry, seen| automaton.effect_of_operation(operation(entry), seen);

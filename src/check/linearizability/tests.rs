@@ -12,7 +12,7 @@ use crate::check::{
     Budget, CheckInput, ModelName, NilReads, PerObjectCheck, Progress, Register, Report, Specification,
     Verdict, check, judge,
 };
-use crate::history::{Event, Function, History, Kind, Operation, Outcome, Value, read_jsonl};
+use crate::history::{Completion, Event, Function, History, HistoryOperation, Kind, Value, read_jsonl};
 
 const OPERATIONS: u64 = 7;
 
@@ -134,7 +134,7 @@ fn generate_register_histories(count: usize, seed: u64) -> Vec<SmallHistory> {
 fn search_agrees_with_brute_force(
     small: &SmallHistory,
     specification: &Specification,
-    operations: &[Operation],
+    operations: &[HistoryOperation],
 ) -> bool {
     let expected = find_first_violation(specification, operations, DeliberateMistake::None);
     check_history_by_search(small).first_impossible.map(|first| first.index) == expected
@@ -155,7 +155,7 @@ fn register_searches_agree_with_brute_force() {
 #[test]
 fn wrong_register_models_are_detected() {
     let smalls = generate_register_histories(6_000, 2);
-    let disagree = |change: &dyn Fn(&mut Specification, &mut Vec<Operation>)| {
+    let disagree = |change: &dyn Fn(&mut Specification, &mut Vec<HistoryOperation>)| {
         let is_found = |small: &&SmallHistory| {
             let (mut specification, mut operations) =
                 (small.specification.clone(), small.history.operations().unwrap());
@@ -178,8 +178,8 @@ fn wrong_register_models_are_detected() {
     });
     let crashed_operations_happen = disagree(&|_, operations| {
         for (number, operation) in operations.iter_mut().enumerate() {
-            if operation.outcome == Outcome::Info && operation.f != Function::Read {
-                (operation.outcome, operation.returned) = (Outcome::Ok, Some(1_000 + number));
+            if operation.outcome == Completion::Info && operation.f != Function::Read {
+                (operation.outcome, operation.returned) = (Completion::Ok, Some(1_000 + number));
             }
         }
     });

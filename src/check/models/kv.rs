@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::registers::{create_cas_effect, create_read_effect};
 use super::{DataType, Effect, Model, ModelName, NilReads, estimate_value_bytes};
-use crate::history::{Function, Operation, Outcome, Value};
+use crate::history::{Completion, Function, HistoryOperation, Value};
 
 #[derive(Clone, Debug)]
 pub struct Kv {
@@ -68,7 +68,7 @@ impl Model for Kv {
         }
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<KvState>, String> {
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<KvState>, String> {
         let effect = match (&operation.f, &operation.input) {
             (Function::Get | Function::Read, _) => create_read_effect(operation, self.nil_reads),
             (Function::Put | Function::Write, input) => Effect::effect_of_write(input.clone()),
@@ -82,17 +82,17 @@ impl Model for Kv {
         Ok(effect.map_states(|value| self.create_kv_state(value)))
     }
 
-    fn classify_effect(&self, operation: &Operation) -> Result<Effect<()>, String> {
-        let Operation { f, input, output, outcome, .. } = operation;
+    fn classify_effect(&self, operation: &HistoryOperation) -> Result<Effect<()>, String> {
+        let HistoryOperation { f, input, output, outcome, .. } = operation;
         match (f, input) {
-            _ if f.is_read() && *outcome == Outcome::Ok && !output.is_nil() => Ok(Effect::require(())),
+            _ if f.is_read() && *outcome == Completion::Ok && !output.is_nil() => Ok(Effect::require(())),
             (Function::Put | Function::Write, _) => Ok(Effect::effect_of_write(())),
             (Function::Append, Value::Text(_)) => Ok(Effect::Compute),
             _ => Ok(self.effect(operation)?.map_states(drop)),
         }
     }
 
-    fn step(&self, state: &KvState, operation: &Operation) -> Option<KvState> {
+    fn step(&self, state: &KvState, operation: &HistoryOperation) -> Option<KvState> {
         let added = to_text(&operation.input);
         Some(match (state, &self.read_strings) {
             (KvState::ReturnedPrefix(None) | KvState::Value(Value::List(_)), _) => state.clone(),
@@ -104,8 +104,8 @@ impl Model for Kv {
         })
     }
 
-    fn simplify_for_history(&self, operations: &mut dyn Iterator<Item = &Operation>) -> Self {
-        let required_string = |operation: &Operation| match self.effect(operation) {
+    fn simplify_for_history(&self, operations: &mut dyn Iterator<Item = &HistoryOperation>) -> Self {
+        let required_string = |operation: &HistoryOperation| match self.effect(operation) {
             Ok(Effect::Assign { guard: Some(KvState::Value(text @ Value::Text(_))), .. }) => Some(text),
             _ => None,
         };
@@ -174,10 +174,10 @@ mod tests {
     use super::super::tests::{apply_operation_to_state, create_operation};
     use super::*;
 
-    fn create_kv_operation(f: &str, text: &str) -> Operation {
+    fn create_kv_operation(f: &str, text: &str) -> HistoryOperation {
         let is_get = f == "get";
         let (input, output) = if is_get { (Value::Nil, text.into()) } else { (text.into(), Value::Nil) };
-        create_operation(f, input, output, Outcome::Ok)
+        create_operation(f, input, output, Completion::Ok)
     }
 
     #[test]
@@ -188,7 +188,7 @@ mod tests {
             apply_operation_to_state(&kv, &create_kv_operation("append", "b"), &state("a")),
             Some(state("ab"))
         );
-        let get = create_operation("get", Value::Nil, Value::Nil, Outcome::Ok);
+        let get = create_operation("get", Value::Nil, Value::Nil, Completion::Ok);
         assert_eq!(apply_operation_to_state(&kv, &get, &kv.initial()), Some(state("")));
         assert_eq!(apply_operation_to_state(&kv, &get, &state("a")), None);
         let one = kv.create_kv_state(1.into());
@@ -196,7 +196,8 @@ mod tests {
             apply_operation_to_state(&kv, &create_kv_operation("append", "b"), &one),
             Some(state("1b"))
         );
-        let error = kv.effect(&create_operation("appen", "x".into(), Value::Nil, Outcome::Ok)).unwrap_err();
+        let error =
+            kv.effect(&create_operation("appen", "x".into(), Value::Nil, Completion::Ok)).unwrap_err();
         assert!(error.ends_with("did you mean `append`?"), "{error}");
     }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Effect, Model, ModelName};
-use crate::history::{Operation, Outcome, Value};
+use crate::history::{Completion, HistoryOperation, Value};
 
 /// Only the owner may release a [`ModelName::OwnedMutex`]. If the owner crashes, the lock stays held.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -36,7 +36,7 @@ impl Model for Mutex {
         MutexState::Free
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<MutexState>, String> {
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<MutexState>, String> {
         let is_owned = self.name == ModelName::OwnedMutex;
         let held = if is_owned { MutexState::HeldBy(operation.process) } else { MutexState::Held };
         match operation.f.name() {
@@ -72,7 +72,7 @@ impl Model for FencedLock {
         FencedLockState { is_held: false, token: i64::MIN }
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<FencedLockState>, String> {
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<FencedLockState>, String> {
         match (operation.f.name(), &operation.output) {
             ("acquire", Value::Nil | Value::Int(_)) | ("release", _) => Ok(Effect::Compute),
             ("acquire", other) => Err(format!("a token is a whole number, not {other}")),
@@ -80,13 +80,13 @@ impl Model for FencedLock {
         }
     }
 
-    fn step(&self, state: &FencedLockState, operation: &Operation) -> Option<FencedLockState> {
+    fn step(&self, state: &FencedLockState, operation: &HistoryOperation) -> Option<FencedLockState> {
         if operation.f.name() == "release" {
             return state.is_held.then_some(FencedLockState { is_held: false, ..*state });
         }
         // If the fencing token is unknown, the model assumes the smallest possible token.
         let token = match operation.output {
-            Value::Int(token) if operation.outcome == Outcome::Ok => token,
+            Value::Int(token) if operation.outcome == Completion::Ok => token,
             _ => state.token.saturating_add(1),
         };
         (!state.is_held && token > state.token).then_some(FencedLockState { is_held: true, token })
@@ -101,10 +101,10 @@ mod tests {
     #[test]
     fn mutex_has_one_holder() {
         let mutex = Mutex { name: ModelName::Mutex };
-        let acquire = create_operation("acquire", Value::Nil, Value::Nil, Outcome::Ok);
+        let acquire = create_operation("acquire", Value::Nil, Value::Nil, Completion::Ok);
         assert_eq!(apply_operation_to_state(&mutex, &acquire, &MutexState::Free), Some(MutexState::Held));
         assert_eq!(apply_operation_to_state(&mutex, &acquire, &MutexState::Held), None);
-        let release = create_operation("release", Value::Nil, Value::Nil, Outcome::Info);
+        let release = create_operation("release", Value::Nil, Value::Nil, Completion::Info);
         assert_eq!(apply_operation_to_state(&mutex, &release, &MutexState::Held), Some(MutexState::Free));
         assert_eq!(apply_operation_to_state(&mutex, &release, &MutexState::Free), None);
     }
@@ -112,8 +112,10 @@ mod tests {
     #[test]
     fn only_the_owner_releases_an_owned_mutex() {
         let mutex = Mutex { name: ModelName::OwnedMutex };
-        let by =
-            |process, f| Operation { process, ..create_operation(f, Value::Nil, Value::Nil, Outcome::Ok) };
+        let by = |process, f| HistoryOperation {
+            process,
+            ..create_operation(f, Value::Nil, Value::Nil, Completion::Ok)
+        };
         let (free, held) = (MutexState::Free, MutexState::HeldBy(1));
         assert_eq!(apply_operation_to_state(&mutex, &by(1, "acquire"), &free), Some(held));
         assert_eq!(apply_operation_to_state(&mutex, &by(1, "acquire"), &held), None);
@@ -123,13 +125,13 @@ mod tests {
 
     #[test]
     fn fencing_tokens_increase() {
-        let acquire = |token: i64| create_operation("acquire", Value::Nil, token.into(), Outcome::Ok);
+        let acquire = |token: i64| create_operation("acquire", Value::Nil, token.into(), Completion::Ok);
         let free = |token| FencedLockState { is_held: false, token };
         let held = |token| FencedLockState { is_held: true, token };
         assert_eq!(apply_operation_to_state(&FencedLock, &acquire(5), &free(4)), Some(held(5)));
         assert_eq!(apply_operation_to_state(&FencedLock, &acquire(4), &free(4)), None);
         assert_eq!(apply_operation_to_state(&FencedLock, &acquire(5), &held(4)), None);
-        let unknown = create_operation("acquire", Value::Nil, Value::Nil, Outcome::Info);
+        let unknown = create_operation("acquire", Value::Nil, Value::Nil, Completion::Info);
         assert_eq!(apply_operation_to_state(&FencedLock, &unknown, &free(4)), Some(held(5)));
     }
 }

@@ -26,7 +26,7 @@ use super::erased::ErasedModel;
 use super::{CheckInput, Online};
 use crate::base::Digest;
 use crate::base::keys::choices;
-use crate::history::{History, HistoryError, Operation, Value, shorten_text, suggest_valid_names};
+use crate::history::{History, HistoryError, HistoryOperation, Value, shorten_text, suggest_valid_names};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect<S> {
@@ -89,7 +89,7 @@ pub enum DataType {
 ///
 /// ```
 /// use atropos::check::{Budget, Effect, Model, Verdict, check};
-/// use atropos::history::{Operation, Outcome, Value, read_jsonl};
+/// use atropos::history::{HistoryOperation, Completion, Value, read_jsonl};
 ///
 /// /// Stores the largest number offered.
 /// #[derive(Clone)]
@@ -101,15 +101,15 @@ pub enum DataType {
 ///     fn initial(&self) -> Value {
 ///         Value::Int(0)
 ///     }
-///     fn effect(&self, operation: &Operation) -> Result<Effect<Value>, String> {
+///     fn effect(&self, operation: &HistoryOperation) -> Result<Effect<Value>, String> {
 ///         match operation.f.name() {
 ///             "offer" => Ok(Effect::Compute),
-///             "read" if operation.outcome == Outcome::Ok => Ok(Effect::require(operation.output.clone())),
+///             "read" if operation.outcome == Completion::Ok => Ok(Effect::require(operation.output.clone())),
 ///             "read" => Ok(Effect::NOTHING),
 ///             other => Err(format!("a maximum has no `{other}`: expected one of offer, read")),
 ///         }
 ///     }
-///     fn step(&self, state: &Value, operation: &Operation) -> Option<Value> {
+///     fn step(&self, state: &Value, operation: &HistoryOperation) -> Option<Value> {
 ///         Some(state.clone().max(operation.input.clone()))
 ///     }
 /// }
@@ -129,27 +129,27 @@ pub trait Model: Clone + Send + Sync + 'static {
 
     fn initial(&self) -> Self::State;
 
-    /// The effect may depend on the output only if the outcome is [`Ok`](crate::history::Outcome::Ok).
+    /// The effect may depend on the output only if the outcome is [`Ok`](crate::history::Completion::Ok).
     /// The error explains why the model does not support the operation.
-    fn effect(&self, operation: &Operation) -> Result<Effect<Self::State>, String>;
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<Self::State>, String>;
 
     /// Models can override `classify_effect` with a faster function that creates no states.
-    fn classify_effect(&self, operation: &Operation) -> Result<Effect<()>, String> {
+    fn classify_effect(&self, operation: &HistoryOperation) -> Result<Effect<()>, String> {
         Ok(self.effect(operation)?.map_states(drop))
     }
 
     /// Returns the new state, or `None` if the operation is illegal. Of the operation, `step` may use only
     /// the fields `f`, `input`, `output` and `outcome`.
-    fn step(&self, _state: &Self::State, _operation: &Operation) -> Option<Self::State> {
+    fn step(&self, _state: &Self::State, _operation: &HistoryOperation) -> Option<Self::State> {
         None
     }
 
-    fn find_object<'o>(&self, operation: &'o Operation) -> Option<&'o Value> {
+    fn find_object<'o>(&self, operation: &'o HistoryOperation) -> Option<&'o Value> {
         operation.key.as_ref()
     }
 
     /// The returned model may merge states that `operations` cannot distinguish.
-    fn simplify_for_history(&self, _operations: &mut dyn Iterator<Item = &Operation>) -> Self {
+    fn simplify_for_history(&self, _operations: &mut dyn Iterator<Item = &HistoryOperation>) -> Self {
         self.clone()
     }
 
@@ -240,7 +240,7 @@ impl ModelName {
         }
     }
 
-    fn describe_unsupported_operation(self, operation: &Operation) -> String {
+    fn describe_unsupported_operation(self, operation: &HistoryOperation) -> String {
         let found = shorten_text(operation.f.name());
         let expected = suggest_valid_names(self.list_operation_names(), &found);
         format!("the model `{self}` has no `{found}`: {expected}")
@@ -282,7 +282,11 @@ impl Specification {
         Specification { model, initial, nil_reads }
     }
 
-    pub fn case(&self, history: &History, operations: Vec<Operation>) -> Result<CheckInput, HistoryError> {
+    pub fn case(
+        &self,
+        history: &History,
+        operations: Vec<HistoryOperation>,
+    ) -> Result<CheckInput, HistoryError> {
         let model = self.create_model().map_err(|message| HistoryError { line: 1, column: None, message })?;
         CheckInput::split_by_object(history, operations, model, &|| true)
     }
@@ -358,7 +362,11 @@ impl SelectedModel {
         Ok(SelectedModel { model: specification.create_model()?, specification: Ok(specification) })
     }
 
-    pub(crate) fn case(&self, history: &History, all: Vec<Operation>) -> Result<CheckInput, HistoryError> {
+    pub(crate) fn case(
+        &self,
+        history: &History,
+        all: Vec<HistoryOperation>,
+    ) -> Result<CheckInput, HistoryError> {
         self.split_history_unless_interrupted(history, all, &|| true)
     }
 
@@ -366,7 +374,7 @@ impl SelectedModel {
     pub(crate) fn split_history_unless_interrupted(
         &self,
         history: &History,
-        operations: Vec<Operation>,
+        operations: Vec<HistoryOperation>,
         may_continue: &dyn Fn() -> bool,
     ) -> Result<CheckInput, HistoryError> {
         CheckInput::split_by_object(history, operations, self.model.clone(), may_continue)
@@ -395,17 +403,22 @@ pub struct NamedModel {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Function, Outcome};
+    use crate::history::{Completion, Function};
 
-    pub(super) fn create_operation(f: &str, input: Value, output: Value, outcome: Outcome) -> Operation {
+    pub(super) fn create_operation(
+        f: &str,
+        input: Value,
+        output: Value,
+        outcome: Completion,
+    ) -> HistoryOperation {
         let f = Function::parse(f);
-        Operation { process: 0, f, key: None, input, output, invoked: 0, returned: Some(1), outcome }
+        HistoryOperation { process: 0, f, key: None, input, output, invoked: 0, returned: Some(1), outcome }
     }
 
     /// Returns `None` if the operation is illegal in `state`.
     pub(super) fn apply_operation_to_state<M: Model>(
         model: &M,
-        operation: &Operation,
+        operation: &HistoryOperation,
         state: &M::State,
     ) -> Option<M::State> {
         match model.effect(operation).unwrap() {

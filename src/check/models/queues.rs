@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::{fmt, iter, ptr};
 
 use super::{DataType, Effect, Model, ModelName, NIL_ENQUEUED, hash_value, parse_element_list};
-use crate::history::{Operation, Outcome, Value};
+use crate::history::{Completion, HistoryOperation, Value};
 
 /// `dequeue` returns the oldest element, or nil if the queue is empty (Herlihy & Wing 1990, §1).
 pub type FifoQueue = QueueOrStack<false>;
@@ -37,8 +37,8 @@ impl<const IS_STACK: bool> Model for QueueOrStack<IS_STACK> {
         2 * size_of::<ElementList>() + state.unshared * (size_of::<ListNode>() + 32)
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<ElementList>, String> {
-        let found_empty = operation.outcome == Outcome::Ok && operation.output.is_nil();
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<ElementList>, String> {
+        let found_empty = operation.outcome == Completion::Ok && operation.output.is_nil();
         let nil_pushed = "nil cannot be pushed, because it stands for an empty stack";
         match (IS_STACK, operation.f.name()) {
             (false, "enqueue") if operation.input.is_nil() => Err(NIL_ENQUEUED.into()),
@@ -55,12 +55,12 @@ impl<const IS_STACK: bool> Model for QueueOrStack<IS_STACK> {
         if self.initial.elements_of_list().is_empty() { structure } else { DataType::Other }
     }
 
-    fn step(&self, state: &ElementList, operation: &Operation) -> Option<ElementList> {
+    fn step(&self, state: &ElementList, operation: &HistoryOperation) -> Option<ElementList> {
         if matches!(operation.f.name(), "enqueue" | "push") {
             return Some(state.copy_with_element(operation.input.clone()));
         }
         let (removed, rest) = if IS_STACK { state.split_last() } else { state.split_first() };
-        (operation.outcome != Outcome::Ok || operation.output == removed).then_some(rest)
+        (operation.outcome != Completion::Ok || operation.output == removed).then_some(rest)
     }
 }
 
@@ -181,30 +181,46 @@ mod tests {
     #[test]
     fn queue_returns_the_oldest_element() {
         let queue = FifoQueue::new(&Value::Nil).unwrap();
-        let enqueue = create_operation("enqueue", 3.into(), Value::Nil, Outcome::Ok);
+        let enqueue = create_operation("enqueue", 3.into(), Value::Nil, Completion::Ok);
         assert_eq!(
             apply_operation_to_state(&queue, &enqueue, &create_integer_list(&[1, 2])),
             Some(create_integer_list(&[1, 2, 3]))
         );
         let dequeue = |output: Value, outcome| create_operation("dequeue", Value::Nil, output, outcome);
         assert_eq!(
-            apply_operation_to_state(&queue, &dequeue(1.into(), Outcome::Ok), &create_integer_list(&[1, 2])),
+            apply_operation_to_state(
+                &queue,
+                &dequeue(1.into(), Completion::Ok),
+                &create_integer_list(&[1, 2])
+            ),
             Some(create_integer_list(&[2]))
         );
         assert_eq!(
-            apply_operation_to_state(&queue, &dequeue(2.into(), Outcome::Ok), &create_integer_list(&[1, 2])),
+            apply_operation_to_state(
+                &queue,
+                &dequeue(2.into(), Completion::Ok),
+                &create_integer_list(&[1, 2])
+            ),
             None
         );
         assert_eq!(
-            apply_operation_to_state(&queue, &dequeue(Value::Nil, Outcome::Ok), &create_integer_list(&[1])),
+            apply_operation_to_state(
+                &queue,
+                &dequeue(Value::Nil, Completion::Ok),
+                &create_integer_list(&[1])
+            ),
             None
         );
         assert_eq!(
-            apply_operation_to_state(&queue, &dequeue(Value::Nil, Outcome::Info), &create_integer_list(&[1])),
+            apply_operation_to_state(
+                &queue,
+                &dequeue(Value::Nil, Completion::Info),
+                &create_integer_list(&[1])
+            ),
             Some(create_integer_list(&[]))
         );
         assert_eq!(
-            apply_operation_to_state(&queue, &dequeue(Value::Nil, Outcome::Ok), &create_integer_list(&[])),
+            apply_operation_to_state(&queue, &dequeue(Value::Nil, Completion::Ok), &create_integer_list(&[])),
             Some(create_integer_list(&[]))
         );
     }
@@ -212,12 +228,12 @@ mod tests {
     #[test]
     fn stack_returns_the_newest_element() {
         let stack = Stack::new(&Value::Nil).unwrap();
-        let push = create_operation("push", 3.into(), Value::Nil, Outcome::Ok);
+        let push = create_operation("push", 3.into(), Value::Nil, Completion::Ok);
         assert_eq!(
             apply_operation_to_state(&stack, &push, &create_integer_list(&[1])),
             Some(create_integer_list(&[1, 3]))
         );
-        let pop = |output: Value| create_operation("pop", Value::Nil, output, Outcome::Ok);
+        let pop = |output: Value| create_operation("pop", Value::Nil, output, Completion::Ok);
         assert_eq!(
             apply_operation_to_state(&stack, &pop(3.into()), &create_integer_list(&[1, 3])),
             Some(create_integer_list(&[1]))

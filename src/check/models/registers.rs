@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{DataType, Effect, Model, ModelName, NilReads, Specification, parse_element_list};
-use crate::history::{Function, Operation, Outcome, Value, suggest_valid_names};
+use crate::history::{Completion, Function, HistoryOperation, Value, suggest_valid_names};
 
 /// A read returns the last written value (Lamport, *On Interprocess Communication*, 1986).
 /// A [`ModelName::CasRegister`] also supports `cas` (Herlihy, *Wait-Free Synchronization*, 1991, §3.2).
@@ -23,7 +23,7 @@ impl Model for Register {
         self.0.initial.clone()
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<Value>, String> {
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<Value>, String> {
         match &operation.f {
             Function::Read => Ok(create_read_effect(operation, self.0.nil_reads)),
             Function::Write => Ok(Effect::effect_of_write(operation.input.clone())),
@@ -41,13 +41,13 @@ impl Model for Register {
     }
 }
 
-pub(super) fn create_read_effect(operation: &Operation, nil_reads: NilReads) -> Effect<Value> {
+pub(super) fn create_read_effect(operation: &HistoryOperation, nil_reads: NilReads) -> Effect<Value> {
     let is_unknown = operation.output.is_nil() && nil_reads == NilReads::Unknown;
-    let has_result = operation.outcome == Outcome::Ok && !is_unknown;
+    let has_result = operation.outcome == Completion::Ok && !is_unknown;
     if has_result { Effect::require(operation.output.clone()) } else { Effect::NOTHING }
 }
 
-pub(super) fn create_cas_effect(operation: &Operation) -> Result<Effect<Value>, String> {
+pub(super) fn create_cas_effect(operation: &HistoryOperation) -> Result<Effect<Value>, String> {
     let Some((old, new)) = operation.input.as_pair() else {
         return Err(format!("the argument of a cas is [old, new], not {}", operation.input));
     };
@@ -91,26 +91,26 @@ impl Model for MultiRegister {
         2 * size_of::<RegisterValues>() + 4 * size_of::<Value>() * state.0.len()
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<RegisterValues>, String> {
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<RegisterValues>, String> {
         if operation.f.name() != "txn" {
             return Err(ModelName::MultiRegister.describe_unsupported_operation(operation));
         }
         let requested = parse_transaction(&operation.input)?;
         let has_writes = requested.iter().any(|access| access.is_write);
-        if operation.outcome != Outcome::Ok {
+        if operation.outcome != Completion::Ok {
             return Ok(if has_writes { Effect::Compute } else { Effect::NOTHING });
         }
         let completed = parse_transaction(&operation.output)?;
         let accesses = requested.iter().map(|access| (access.is_write, access.register));
         if !accesses.eq(completed.iter().map(|access| (access.is_write, access.register))) {
-            let Operation { input, output, .. } = operation;
+            let HistoryOperation { input, output, .. } = operation;
             return Err(format!("the completed transaction {output} does not match its invocation {input}"));
         }
         Ok(if has_writes { Effect::Compute } else { Effect::Inspect })
     }
 
-    fn step(&self, state: &RegisterValues, operation: &Operation) -> Option<RegisterValues> {
-        let is_ok = operation.outcome == Outcome::Ok;
+    fn step(&self, state: &RegisterValues, operation: &HistoryOperation) -> Option<RegisterValues> {
+        let is_ok = operation.outcome == Completion::Ok;
         let mut after = state.clone();
         for access in parse_transaction(if is_ok { &operation.output } else { &operation.input }).ok()? {
             let place = after.0.binary_search_by(|(name, _)| name.cmp(access.register));
@@ -164,19 +164,19 @@ impl Model for Counter {
         self.initial
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<i64>, String> {
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<i64>, String> {
         match (operation.f.name(), &operation.input, &operation.output) {
             ("add", Value::Int(0), _) => Ok(Effect::NOTHING),
             ("add", Value::Int(_), _) => Ok(Effect::Compute),
             ("add", other, _) => Err(format!("the argument of an add is a whole number, not {other}")),
-            ("read", _, Value::Int(sum)) if operation.outcome == Outcome::Ok => Ok(Effect::require(*sum)),
+            ("read", _, Value::Int(sum)) if operation.outcome == Completion::Ok => Ok(Effect::require(*sum)),
             ("read", _, Value::Nil) => Ok(Effect::NOTHING),
             ("read", _, other) => Err(format!("a counter is a whole number, not {other}")),
             _ => Err(ModelName::Counter.describe_unsupported_operation(operation)),
         }
     }
 
-    fn step(&self, state: &i64, operation: &Operation) -> Option<i64> {
+    fn step(&self, state: &i64, operation: &HistoryOperation) -> Option<i64> {
         if let Value::Int(number) = operation.input { state.checked_add(number) } else { None }
     }
 
@@ -199,9 +199,9 @@ impl Model for ConsensusObject {
         self.initial.clone()
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<Value>, String> {
-        let Operation { input, output, outcome, .. } = operation;
-        let returned_other_value = *outcome == Outcome::Ok && !output.is_nil() && output != input;
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<Value>, String> {
+        let HistoryOperation { input, output, outcome, .. } = operation;
+        let returned_other_value = *outcome == Completion::Ok && !output.is_nil() && output != input;
         match operation.f.name() {
             "propose" if input.is_nil() => Err("nil cannot be proposed".into()),
             "propose" if returned_other_value => Ok(Effect::Inspect),
@@ -210,10 +210,10 @@ impl Model for ConsensusObject {
         }
     }
 
-    fn step(&self, state: &Value, operation: &Operation) -> Option<Value> {
-        let Operation { input, output, outcome, .. } = operation;
+    fn step(&self, state: &Value, operation: &HistoryOperation) -> Option<Value> {
+        let HistoryOperation { input, output, outcome, .. } = operation;
         let decision = if state.is_nil() { input } else { state };
-        let is_legal = *outcome != Outcome::Ok || output.is_nil() || output == decision;
+        let is_legal = *outcome != Completion::Ok || output.is_nil() || output == decision;
         is_legal.then(|| decision.clone())
     }
 }
@@ -245,10 +245,10 @@ impl Model for Set {
         self.initial.clone()
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<Value>, String> {
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<Value>, String> {
         match operation.f.name() {
             "add" => Ok(Effect::Compute),
-            "read" if operation.outcome != Outcome::Ok || operation.output.is_nil() => Ok(Effect::NOTHING),
+            "read" if operation.outcome != Completion::Ok || operation.output.is_nil() => Ok(Effect::NOTHING),
             "read" => sort_set_elements(&operation.output).map(Effect::require),
             _ => Err(ModelName::Set.describe_unsupported_operation(operation)),
         }
@@ -258,7 +258,7 @@ impl Model for Set {
         if self.initial.elements_of_list().is_empty() { DataType::GrowingSet } else { DataType::Other }
     }
 
-    fn step(&self, state: &Value, operation: &Operation) -> Option<Value> {
+    fn step(&self, state: &Value, operation: &HistoryOperation) -> Option<Value> {
         let elements = state.elements_of_list();
         let Err(at) = elements.binary_search(&operation.input) else { return Some(state.clone()) };
         let (before, after) = elements.split_at(at);
@@ -278,19 +278,19 @@ mod tests {
             apply_operation_to_state(&model, &create_operation(f, input, output, outcome), &state.into())
         };
         let (one, two) = (Value::Int(1), Value::Int(2));
-        assert_eq!(step("read", Value::Nil, one.clone(), Outcome::Ok, 1), Some(one.clone()));
-        assert_eq!(step("read", Value::Nil, one.clone(), Outcome::Ok, 2), None);
-        assert_eq!(step("read", Value::Nil, Value::Nil, Outcome::Ok, 2), None);
-        assert_eq!(step("read", Value::Nil, Value::Nil, Outcome::Info, 2), Some(two.clone()));
-        assert_eq!(step("write", one.clone(), Value::Nil, Outcome::Ok, 2), Some(one.clone()));
+        assert_eq!(step("read", Value::Nil, one.clone(), Completion::Ok, 1), Some(one.clone()));
+        assert_eq!(step("read", Value::Nil, one.clone(), Completion::Ok, 2), None);
+        assert_eq!(step("read", Value::Nil, Value::Nil, Completion::Ok, 2), None);
+        assert_eq!(step("read", Value::Nil, Value::Nil, Completion::Info, 2), Some(two.clone()));
+        assert_eq!(step("write", one.clone(), Value::Nil, Completion::Ok, 2), Some(one.clone()));
         let cas = Value::new_pair(1.into(), 2.into());
-        assert_eq!(step("cas", cas.clone(), Value::Nil, Outcome::Info, 1), Some(two));
-        assert_eq!(step("cas", cas, Value::Nil, Outcome::Ok, 2), None);
+        assert_eq!(step("cas", cas.clone(), Value::Nil, Completion::Info, 1), Some(two));
+        assert_eq!(step("cas", cas, Value::Nil, Completion::Ok, 2), None);
     }
 
     #[test]
     fn register_with_initial_value_ignores_nil_reads() {
-        let read = create_operation("read", Value::Nil, Value::Nil, Outcome::Ok);
+        let read = create_operation("read", Value::Nil, Value::Nil, Completion::Ok);
         let effect = |initial: Value| Register::new(ModelName::Register, initial).effect(&read).unwrap();
         assert_eq!(effect(Value::Nil), Effect::require(Value::Nil));
         assert_eq!(effect(0.into()), Effect::NOTHING);
@@ -300,7 +300,7 @@ mod tests {
     fn error_lists_the_supported_functions() {
         let register = Register::new(ModelName::Register, Value::Nil);
         let error = |model: &Register, f: &str, input: Value| {
-            model.effect(&create_operation(f, input, Value::Nil, Outcome::Ok)).unwrap_err()
+            model.effect(&create_operation(f, input, Value::Nil, Completion::Ok)).unwrap_err()
         };
         let cas = error(&register, "cas", Value::new_pair(1.into(), 2.into()));
         assert_eq!(cas, "the model `register` has no `cas`: expected one of read, write");
@@ -317,7 +317,7 @@ mod tests {
         };
         let txn = |accesses: Vec<Value>| {
             let list = Value::from(accesses);
-            create_operation("txn", list.clone(), list, Outcome::Ok)
+            create_operation("txn", list.clone(), list, Completion::Ok)
         };
         let model = MultiRegister { initial: 0.into(), nil_reads: NilReads::Unknown };
         let step = |state, accesses| apply_operation_to_state(&model, &txn(accesses), state);
@@ -332,20 +332,23 @@ mod tests {
 
     #[test]
     fn counter_returns_the_sum() {
-        let add = create_operation("add", (-2).into(), Value::Nil, Outcome::Info);
+        let add = create_operation("add", (-2).into(), Value::Nil, Completion::Info);
         assert_eq!(apply_operation_to_state(&Counter::default(), &add, &5), Some(3));
-        let read = create_operation("read", Value::Nil, 3.into(), Outcome::Ok);
+        let read = create_operation("read", Value::Nil, 3.into(), Completion::Ok);
         assert_eq!(apply_operation_to_state(&Counter::default(), &read, &3), Some(3));
         assert_eq!(apply_operation_to_state(&Counter::default(), &read, &4), None);
         assert!(
-            Counter::default().effect(&create_operation("add", "x".into(), Value::Nil, Outcome::Ok)).is_err()
+            Counter::default()
+                .effect(&create_operation("add", "x".into(), Value::Nil, Completion::Ok))
+                .is_err()
         );
     }
 
     #[test]
     fn consensus_decides_the_first_proposal() {
-        let propose =
-            |value: i64, output: i64| create_operation("propose", value.into(), output.into(), Outcome::Ok);
+        let propose = |value: i64, output: i64| {
+            create_operation("propose", value.into(), output.into(), Completion::Ok)
+        };
         let model = ConsensusObject::default();
         assert_eq!(apply_operation_to_state(&model, &propose(1, 1), &Value::Nil), Some(1.into()));
         assert_eq!(apply_operation_to_state(&model, &propose(1, 2), &Value::Nil), None);
@@ -357,10 +360,10 @@ mod tests {
     fn set_ignores_order_and_duplicates() {
         let set = Set::new(&Value::Nil).unwrap();
         let list = |elements: &[i64]| Value::from(elements.iter().map(|&e| e.into()).collect::<Vec<_>>());
-        let add = create_operation("add", 2.into(), Value::Nil, Outcome::Ok);
+        let add = create_operation("add", 2.into(), Value::Nil, Completion::Ok);
         assert_eq!(apply_operation_to_state(&set, &add, &list(&[1, 3])), Some(list(&[1, 2, 3])));
         assert_eq!(apply_operation_to_state(&set, &add, &list(&[2])), Some(list(&[2])));
-        let read = create_operation("read", Value::Nil, list(&[3, 1, 3]), Outcome::Ok);
+        let read = create_operation("read", Value::Nil, list(&[3, 1, 3]), Completion::Ok);
         assert_eq!(apply_operation_to_state(&set, &read, &list(&[1, 3])), Some(list(&[1, 3])));
         assert_eq!(apply_operation_to_state(&set, &read, &list(&[1])), None);
         assert!(Set::new(&3.into()).is_err());

@@ -12,7 +12,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use super::{Effect, Model, ModelName, NIL_ENQUEUED, hash_value, parse_element_list};
-use crate::history::{Function, Operation, Outcome, Value};
+use crate::history::{Completion, Function, HistoryOperation, Value};
 
 #[derive(Clone, Debug)]
 pub struct UnorderedQueue {
@@ -78,9 +78,9 @@ fn count_elements<'e>(elements: impl Iterator<Item = &'e Value>) -> BTreeMap<&'e
     counts
 }
 
-fn find_removed_elements(operation: &Operation) -> &[Value] {
+fn find_removed_elements(operation: &HistoryOperation) -> &[Value] {
     match (&operation.f, &operation.output) {
-        _ if operation.outcome != Outcome::Ok => &[],
+        _ if operation.outcome != Completion::Ok => &[],
         (Function::Drain, Value::List(removed)) => removed,
         (Function::Dequeue, element) if !element.is_nil() => std::slice::from_ref(element),
         _ => &[],
@@ -100,11 +100,11 @@ impl Model for UnorderedQueue {
         2 * size_of::<Multiset>() + path * (size_of::<TreeNode>() + 32)
     }
 
-    fn effect(&self, operation: &Operation) -> Result<Effect<UnorderedQueueState>, String> {
-        let Operation { f, input, output, outcome, .. } = operation;
+    fn effect(&self, operation: &HistoryOperation) -> Result<Effect<UnorderedQueueState>, String> {
+        let HistoryOperation { f, input, output, outcome, .. } = operation;
         match f {
             Function::Enqueue if input.is_nil() => Err(NIL_ENQUEUED.into()),
-            Function::Drain if *outcome == Outcome::Ok && !matches!(output, Value::List(_)) => {
+            Function::Drain if *outcome == Completion::Ok && !matches!(output, Value::List(_)) => {
                 Err(format!("a drain returns the list of the elements that it removed, not {output}"))
             }
             Function::Enqueue | Function::Dequeue | Function::Drain => Ok(Effect::Compute),
@@ -112,9 +112,10 @@ impl Model for UnorderedQueue {
         }
     }
 
-    fn step(&self, state: &UnorderedQueueState, operation: &Operation) -> Option<UnorderedQueueState> {
+    fn step(&self, state: &UnorderedQueueState, operation: &HistoryOperation) -> Option<UnorderedQueueState> {
         let UnorderedQueueState { elements, missing_max } = state;
-        let (input, output, is_ok) = (&operation.input, &operation.output, operation.outcome == Outcome::Ok);
+        let (input, output, is_ok) =
+            (&operation.input, &operation.output, operation.outcome == Completion::Ok);
         match operation.f {
             // A pending `enqueue` matters only if an operation returns the element.
             Function::Enqueue if !is_ok && self.count_removals(input) == 0 => None,
@@ -129,7 +130,7 @@ impl Model for UnorderedQueue {
         }
     }
 
-    fn simplify_for_history(&self, operations: &mut dyn Iterator<Item = &Operation>) -> Self {
+    fn simplify_for_history(&self, operations: &mut dyn Iterator<Item = &HistoryOperation>) -> Self {
         let returned = count_elements(operations.flat_map(find_removed_elements));
         let returned = returned.into_iter().map(|(element, count)| (element.clone(), count)).collect();
         UnorderedQueue { returned: Some(Arc::new(returned)), ..self.clone() }
@@ -267,7 +268,7 @@ mod tests {
             elements: Multiset::from_list(&create_element_list(elements)),
             missing_max: 0,
         };
-        let dequeue = |output: Value| create_operation("dequeue", Value::Nil, output, Outcome::Ok);
+        let dequeue = |output: Value| create_operation("dequeue", Value::Nil, output, Completion::Ok);
         assert_eq!(
             apply_operation_to_state(&queue, &dequeue(2.into()), &state(&[1, 2, 2])),
             Some(state(&[1, 2]))
@@ -275,10 +276,10 @@ mod tests {
         assert_eq!(apply_operation_to_state(&queue, &dequeue(3.into()), &state(&[1, 2])), None);
         assert_eq!(apply_operation_to_state(&queue, &dequeue(Value::Nil), &state(&[1])), None);
         assert_eq!(apply_operation_to_state(&queue, &dequeue(Value::Nil), &state(&[])), Some(state(&[])));
-        let drain = create_operation("drain", Value::Nil, create_element_list(&[2, 1]), Outcome::Ok);
+        let drain = create_operation("drain", Value::Nil, create_element_list(&[2, 1]), Completion::Ok);
         assert_eq!(apply_operation_to_state(&queue, &drain, &state(&[1, 2])), Some(state(&[])));
         assert_eq!(apply_operation_to_state(&queue, &drain, &state(&[1])), None);
-        assert!(queue.effect(&create_operation("drain", Value::Nil, 1.into(), Outcome::Ok)).is_err());
+        assert!(queue.effect(&create_operation("drain", Value::Nil, 1.into(), Completion::Ok)).is_err());
     }
 
     /// Each operation has a function, an input and an output. The output `?` means an unknown result.

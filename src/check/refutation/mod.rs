@@ -21,7 +21,7 @@ use super::models::{ConsensusObject, Counter, FencedLock, FifoQueue, Kv, MultiRe
 use super::partition::{NEVER, OperationEntry};
 use super::{CheckInput, HistoryPartition, Set, Stack, UnorderedQueue};
 use crate::base::HashTable;
-use crate::history::{Function, Operation, Outcome, Value};
+use crate::history::{Completion, Function, HistoryOperation, Value};
 
 pub(super) const ALGORITHM: &str = "sources of answers";
 
@@ -121,18 +121,18 @@ pub(super) fn explain_refuted_operation(
     Some((text + &cause.map_or(String::new(), name), cause))
 }
 
-fn find_failed_write(case: &CheckInput, impossible: &Operation, value: &Value) -> Option<u32> {
+fn find_failed_write(case: &CheckInput, impossible: &HistoryOperation, value: &Value) -> Option<u32> {
     let object = case.model.key_of_operation(impossible);
-    let is_source = |operation: &Operation| {
+    let is_source = |operation: &HistoryOperation| {
         Some(operation.invoked) < impossible.returned
-            && operation.outcome == Outcome::Fail
+            && operation.outcome == Completion::Fail
             && tries_to_write_value(operation, value)
             && case.model.key_of_operation(operation) == object
     };
     case.operations.iter().position(is_source).map(|operation| operation as u32)
 }
 
-fn tries_to_write_value(operation: &Operation, value: &Value) -> bool {
+fn tries_to_write_value(operation: &HistoryOperation, value: &Value) -> bool {
     match (&operation.f, &operation.input) {
         (Function::Cas, input) => input.as_pair().is_some_and(|(_, new)| new == value),
         (Function::Append, Value::Text(piece)) => {
@@ -167,7 +167,7 @@ const DRAINED_MAX: usize = 1 << 40;
 /// 2. A queue is not empty if more elements were added than can have been removed.
 fn refute_removal(case: &CheckInput, partition: &HistoryPartition, initial: &Value) -> Option<Refutation> {
     const NEW: (u32, u32) = (0, NONE);
-    let is_add = |operation: &Operation| matches!(operation.f.name(), "enqueue" | "push");
+    let is_add = |operation: &HistoryOperation| matches!(operation.f.name(), "enqueue" | "push");
     // For each value, `counts` contains the number of copies left and the last operation that removed a copy.
     let mut counts: HashTable<&Value, (u32, u32)> = HashTable::new();
     initial.elements_of_list().iter().for_each(|value| counts.get_or_insert_with(value, || NEW).0 += 1);
@@ -191,7 +191,7 @@ fn refute_removal(case: &CheckInput, partition: &HistoryPartition, initial: &Val
                 }
             }
             (false, false) => {
-                let Operation { output, .. } = operation;
+                let HistoryOperation { output, .. } = operation;
                 let taken = if is_drain { output.elements_of_list() } else { std::slice::from_ref(output) };
                 taken_max -= if is_drain { DRAINED_MAX - taken.len() } else { 0 };
                 for value in taken {
@@ -220,7 +220,7 @@ fn refute_set_read(case: &CheckInput, partition: &HistoryPartition, initial: &Va
     let mut added_before = vec![0; partition.entries.len()];
     for (entry, is_call) in list_events_by_time(partition) {
         let operation = partition.entries[entry as usize].source;
-        let Operation { f, input, output, .. } = &case.operations[operation as usize];
+        let HistoryOperation { f, input, output, .. } = &case.operations[operation as usize];
         if f.name() == "add" {
             let (index, _) = known.get_or_insert_with(input, || (usize::MAX, NONE));
             if !is_call && *index == usize::MAX {
@@ -262,7 +262,7 @@ fn refute_counter_read(case: &CheckInput, partition: &HistoryPartition, initial:
     let mut before = vec![(returned, read_max); partition.entries.len()];
     for (entry, is_call) in list_events_by_time(partition) {
         let operation = partition.entries[entry as usize].source;
-        let Operation { f, input, output, .. } = &case.operations[operation as usize];
+        let HistoryOperation { f, input, output, .. } = &case.operations[operation as usize];
         match (f.name(), input, output) {
             ("add", &Value::Int(number), _) => {
                 let sums = if is_call { &mut called } else { &mut returned };

@@ -16,7 +16,7 @@ use crate::check::automaton::NONE;
 use crate::check::models::{parse_transaction, value_as_str};
 use crate::check::partition::OperationEntry;
 use crate::check::{CheckInput, HistoryPartition, Kv, MultiRegister, NilReads};
-use crate::history::{Function, Operation, Outcome, Value};
+use crate::history::{Completion, Function, HistoryOperation, Value};
 
 /// `reads` and `writes` are the numbers of the values that an operation reads and writes, or [`NONE`].
 #[derive(Clone, Copy, Debug)]
@@ -82,14 +82,14 @@ impl RegisterAccesses {
         let initial = strings.intern(Whole, value_as_str(&kv.initial)?);
         let mut all = Vec::with_capacity(partition.entries.len());
         for entry in &partition.entries {
-            let Operation { f, input, output, outcome, .. } = &case.operations[entry.source as usize];
+            let HistoryOperation { f, input, output, outcome, .. } = &case.operations[entry.source as usize];
             let (read, written) = match f {
                 Function::Append => (None, Some((Piece, input))),
                 Function::Cas => input.as_pair().map(|(old, new)| (Some(old), Some((Whole, new))))?,
                 Function::Put | Function::Write => (None, Some((Whole, input))),
                 _ => {
                     let is_unknown = output.is_nil() && kv.nil_reads == NilReads::Unknown;
-                    (Some(output).filter(|_| *outcome == Outcome::Ok && !is_unknown), None)
+                    (Some(output).filter(|_| *outcome == Completion::Ok && !is_unknown), None)
                 }
             };
             let reads = if let Some(text) = read { strings.intern(Whole, value_as_str(text)?) } else { NONE };
@@ -116,8 +116,8 @@ impl RegisterAccesses {
         let mut accesses = RegisterAccesses { starts: vec![0], ..RegisterAccesses::default() };
         let (mut registers, mut numbers) = (HashTable::new(), HashTable::new());
         for entry in &partition.entries {
-            let Operation { input, output, outcome, .. } = &case.operations[entry.source as usize];
-            let is_completed = *outcome == Outcome::Ok;
+            let HistoryOperation { input, output, outcome, .. } = &case.operations[entry.source as usize];
+            let is_completed = *outcome == Completion::Ok;
             let from = accesses.all.len();
             for step in parse_transaction(if is_completed { output } else { input }).unwrap_or_default() {
                 let (writes, name, value) = (step.is_write, step.register, step.value);
@@ -221,7 +221,7 @@ impl RegisterAccesses {
         None
     }
 
-    fn find_accessed_value(&self, operation: &Operation, number: u32) -> Value {
+    fn find_accessed_value(&self, operation: &HistoryOperation, number: u32) -> Value {
         match (self.values.get(number as usize), &operation.f, operation.input.as_pair()) {
             (Some(value), ..) => value.clone(),
             (None, Function::Read | Function::Get, _) => operation.output.clone(),

@@ -14,7 +14,7 @@ use crate::check::models::{StringPrefix, StringPrefixIndex, value_as_str};
 use crate::check::partition::{NEVER, OperationEntry};
 use crate::check::partition_check::Verbosity;
 use crate::check::{CheckInput, HistoryPartition};
-use crate::history::{Function, Operation};
+use crate::history::{Function, HistoryOperation};
 
 /// Approximate limit on the number of search steps per operation.
 const STEPS: usize = 8;
@@ -33,7 +33,7 @@ enum StringOperation<'a> {
 }
 
 impl<'a> StringOperation<'a> {
-    fn new(operation: &'a Operation, strings: &StringPrefixIndex) -> Option<Self> {
+    fn new(operation: &'a HistoryOperation, strings: &StringPrefixIndex) -> Option<Self> {
         let is_read = operation.f.is_read();
         let text = value_as_str(if is_read { &operation.output } else { &operation.input })?.as_bytes();
         match operation.f {

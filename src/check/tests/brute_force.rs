@@ -5,7 +5,7 @@
 use quickcheck::{Arbitrary, Gen};
 
 use crate::check::{ModelName, NilReads, Specification};
-use crate::history::{Event, Function, History, Kind, Operation, Outcome, Value};
+use crate::history::{Completion, Event, Function, History, HistoryOperation, Kind, Value};
 
 /// Tests must detect each of these deliberate mistakes in the brute-force checker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -125,29 +125,30 @@ fn subtract_elements(all: &[Value], some: &[Value]) -> Option<Vec<Value>> {
 
 struct BruteForceChecker<'a> {
     specification: &'a Specification,
-    operations: &'a [Operation],
+    operations: &'a [HistoryOperation],
     /// Contains all operations on the object, including operations after the checked prefix.
-    known: &'a [Operation],
+    known: &'a [HistoryOperation],
     /// The events of the checked prefix have the indices `0..horizon`.
     horizon: usize,
     mistake: DeliberateMistake,
 }
 
 impl BruteForceChecker<'_> {
-    fn find_completion_event(&self, operation: &Operation) -> Option<usize> {
-        operation.returned.filter(|&at| operation.outcome == Outcome::Ok && at < self.horizon)
+    fn find_completion_event(&self, operation: &HistoryOperation) -> Option<usize> {
+        operation.returned.filter(|&at| operation.outcome == Completion::Ok && at < self.horizon)
     }
 
     fn is_linearizable(&self) -> bool {
-        let may_take_effect = |o: &&Operation| {
-            let happened = o.outcome != Outcome::Fail || self.mistake == DeliberateMistake::FailedMayHappen;
+        let may_take_effect = |o: &&HistoryOperation| {
+            let happened =
+                o.outcome != Completion::Fail || self.mistake == DeliberateMistake::FailedMayHappen;
             happened && o.invoked < self.horizon
         };
-        let left: Vec<&Operation> = self.operations.iter().filter(may_take_effect).collect();
+        let left: Vec<&HistoryOperation> = self.operations.iter().filter(may_take_effect).collect();
         self.has_legal_order(&left, &create_initial_state(self.specification))
     }
 
-    fn has_legal_order(&self, left: &[&Operation], state: &Value) -> bool {
+    fn has_legal_order(&self, left: &[&HistoryOperation], state: &Value) -> bool {
         if left.iter().all(|o| self.find_completion_event(o).is_none()) {
             return true;
         }
@@ -162,13 +163,13 @@ impl BruteForceChecker<'_> {
             in_time
                 && may
                 && self.list_next_states(operation, state).iter().any(|state| {
-                    let rest: Vec<&Operation> = [&left[..i], &left[i + 1..]].concat();
+                    let rest: Vec<&HistoryOperation> = [&left[..i], &left[i + 1..]].concat();
                     self.has_legal_order(&rest, state)
                 })
         })
     }
 
-    fn list_next_states(&self, operation: &Operation, state: &Value) -> Vec<Value> {
+    fn list_next_states(&self, operation: &HistoryOperation, state: &Value) -> Vec<Value> {
         let is_queue = self.specification.model == ModelName::UnorderedQueue;
         match state {
             Value::List(all) if is_queue && operation.f.name() != "enqueue" => {
@@ -179,7 +180,7 @@ impl BruteForceChecker<'_> {
     }
 
     /// `all` contains the queue elements, and the marker `true` if a pending `drain` may remove elements.
-    fn remove_from_queue(&self, operation: &Operation, all: &[Value]) -> Vec<Value> {
+    fn remove_from_queue(&self, operation: &HistoryOperation, all: &[Value]) -> Vec<Value> {
         let leak = Value::Bool(true);
         let without = |at: usize| [&all[..at], &all[at + 1..]].concat();
         let (is_leaking, is_drain) = (all.contains(&leak), operation.f.name() == "drain");
@@ -196,15 +197,16 @@ impl BruteForceChecker<'_> {
             let left = if is_leaking { vec![leak] } else { Vec::new() };
             return if is_empty { vec![left.into()] } else { Vec::new() };
         }
-        let answer = |o: &Operation| match &o.output {
+        let answer = |o: &HistoryOperation| match &o.output {
             Value::List(list) => list.to_vec(),
             element => vec![element.clone()],
         };
         let Some(mut left) = subtract_elements(all, &answer(operation)) else { return Vec::new() };
         if is_drain {
             // An element is lost if neither a `drain` nor another operation returns the element.
-            let takes =
-                |o: &&Operation| o.outcome == Outcome::Ok && matches!(o.f.name(), "dequeue" | "drain");
+            let takes = |o: &&HistoryOperation| {
+                o.outcome == Completion::Ok && matches!(o.f.name(), "dequeue" | "drain")
+            };
             let returned: Vec<Value> = self.known.iter().filter(takes).flat_map(answer).collect();
             let mut by_others =
                 subtract_elements(&returned, &answer(operation)).expect("`returned` includes the output");
@@ -221,7 +223,7 @@ impl BruteForceChecker<'_> {
         vec![left.into()]
     }
 
-    fn compute_next_state(&self, operation: &Operation, state: &Value) -> Option<Value> {
+    fn compute_next_state(&self, operation: &HistoryOperation, state: &Value) -> Option<Value> {
         let Specification { model, initial, nil_reads } = self.specification;
         let f = operation.f.name();
         let (after, answer) =
@@ -273,7 +275,7 @@ fn create_initial_state(specification: &Specification) -> Value {
 /// Returns the index of the event at which the history stops being linearizable.
 pub(crate) fn find_first_violation(
     specification: &Specification,
-    operations: &[Operation],
+    operations: &[HistoryOperation],
     mistake: DeliberateMistake,
 ) -> Option<usize> {
     find_first_impossible_return(specification, operations, operations, mistake)
@@ -282,8 +284,8 @@ pub(crate) fn find_first_violation(
 /// `known` contains all operations on the object. `operations` may be a subset of `known`.
 pub(crate) fn find_first_impossible_return(
     specification: &Specification,
-    operations: &[Operation],
-    known: &[Operation],
+    operations: &[HistoryOperation],
+    known: &[HistoryOperation],
     mistake: DeliberateMistake,
 ) -> Option<usize> {
     let mut returns: Vec<usize> = operations.iter().filter_map(|o| o.returned).collect();

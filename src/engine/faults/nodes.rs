@@ -41,7 +41,7 @@ impl<P: Process, C> World<P, C> {
             }
             Action::Disk { ailment: DiskFault::Rots, .. } => self.corrupt_disk_record(node, observer),
             Action::Disk { ailment: disk_fault, .. } => {
-                if *disk_fault == DiskFault::Lies {
+                if disk_fault.damages_durable_data() {
                     self.core.damaged_disks.mark_disk_damaged(node);
                 }
                 let state = &mut self.core.nodes[node.index()];

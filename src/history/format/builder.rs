@@ -340,7 +340,7 @@ impl History {
 mod tests {
     use super::super::{Format, ReadOptions, read, read_history_with_config};
     use super::*;
-    use crate::history::Outcome;
+    use crate::history::Completion;
 
     fn read_process_names(text: &str) -> Result<(Vec<String>, Vec<String>), String> {
         let history =
@@ -423,7 +423,7 @@ mod tests {
         let operations = history.operations().map_err(|error| error.to_string())?;
         let texts = operations.iter().map(|operation| {
             let key = operation.key.as_ref().map_or("-".to_owned(), Value::to_string);
-            let is_ok = operation.outcome == Outcome::Ok;
+            let is_ok = operation.outcome == Completion::Ok;
             let output = if is_ok { operation.output.to_string() } else { "?".to_owned() };
             format!("{key}: {} -> {output}", operation.input)
         });

@@ -124,7 +124,7 @@ fn create_invalid_event(process: &str, error: Box<ParseError>) -> ParseResult<Pa
 mod tests {
     use super::super::{Format, ReadOptions, read};
     use super::*;
-    use crate::history::{Outcome, Value};
+    use crate::history::{Completion, Value};
 
     fn parse(text: &str, independent: bool) -> Result<History, String> {
         let options = ReadOptions { independent };
@@ -156,9 +156,9 @@ mod tests {
         let operations = history.operations().unwrap();
         assert_eq!(
             (&operations[0].input, operations[0].outcome),
-            (&Value::new_pair(1.into(), 2.into()), Outcome::Info)
+            (&Value::new_pair(1.into(), 2.into()), Completion::Info)
         );
-        assert_eq!(operations[1].outcome, Outcome::Fail);
+        assert_eq!(operations[1].outcome, Completion::Fail);
     }
 
     #[test]

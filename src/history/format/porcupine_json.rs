@@ -133,7 +133,7 @@ fn convert_operations_to_history(mut operations: Vec<PorcupineOperation>) -> Res
 #[cfg(test)]
 mod tests {
     use super::super::{Format, ReadOptions, read};
-    use crate::history::{History, Outcome};
+    use crate::history::{Completion, History};
 
     fn parse(text: &str) -> Result<History, String> {
         assert_eq!(Format::detect(text.as_bytes()), Some(Format::PorcupineJson), "{text}");
@@ -144,7 +144,7 @@ mod tests {
         let operations = parse(text).unwrap().operations().unwrap();
         let texts = operations.iter().map(|operation| {
             let key = operation.key.as_ref().map_or(String::new(), |key| format!(" {key}"));
-            let output = if operation.outcome == Outcome::Info {
+            let output = if operation.outcome == Completion::Info {
                 "?".to_owned()
             } else {
                 operation.output.to_string()

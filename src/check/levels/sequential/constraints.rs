@@ -18,7 +18,7 @@ use crate::base::HashTable;
 use crate::check::automaton::{Automaton, EffectId, NONE, StateId};
 use crate::check::partition::{NEVER, OperationEntry};
 use crate::check::{Budget, CheckInput};
-use crate::history::Outcome;
+use crate::history::Completion;
 
 /// The writer of an operation that requires a state which no operation produces.
 const MISSING_WRITER: u32 = NONE - 1;
@@ -78,7 +78,7 @@ impl OpsBySession {
                 operations.sessions.extend((session == next).then(Vec::new));
                 operations.add_op(case, index, session, object, entry);
             }
-            if operation.outcome == Outcome::Info {
+            if operation.outcome == Completion::Info {
                 current_sessions.remove(&operation.process);
             }
         }

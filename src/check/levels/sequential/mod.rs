@@ -16,10 +16,10 @@ use constraints::{Cycle, OperationsToOrder, OpsBySession, OrderEdge, PrecedenceC
 use search::{OrderSearch, SearchInput};
 
 use super::graph::find_shortest_path;
-use super::{Level, LevelResult, Violation};
+use super::{Level, LevelResult, LevelViolation};
 use crate::check::linearizability::SearchResult;
 use crate::check::{Budget, CheckInput};
-use crate::history::{Operation, Outcome, shorten_text};
+use crate::history::{Completion, HistoryOperation, shorten_text};
 
 const LEVEL: Level = Level::Sequential;
 
@@ -207,7 +207,12 @@ impl<'c> SequentialConsistencyCheck<'c> {
         })
     }
 
-    fn describe_violation(&self, responses: usize, cause: ViolationCause, cycle: &[OrderEdge]) -> Violation {
+    fn describe_violation(
+        &self,
+        responses: usize,
+        cause: ViolationCause,
+        cycle: &[OrderEdge],
+    ) -> LevelViolation {
         let culprit = self.operations.completed[responses - 1];
         let (mut operations, mut reasons) = (Vec::new(), Vec::new());
         if let ViolationCause::NoWriter(reader) = cause {
@@ -230,18 +235,20 @@ impl<'c> SequentialConsistencyCheck<'c> {
             "no legal order of all operations explains {last} and keeps the order of each process \
              (the {earlier} operations with earlier responses have such an order){colon}{reasons}"
         );
-        Violation::new(story, operations, self.find_operation_index(culprit))
+        LevelViolation::new(story, operations, self.find_operation_index(culprit))
     }
 
-    fn describe_violation_without_position(&self, cause: ViolationCause) -> Violation {
+    fn describe_violation_without_position(&self, cause: ViolationCause) -> LevelViolation {
         let story = "no legal order of all operations keeps the order of each process";
         let (op, why) = match cause {
             ViolationCause::NoWriter(op) => (op, ["no operation produces the state that ", " demands"]),
             ViolationCause::PrecedenceCycle(op) => (op, ["", " would have to come before itself"]),
-            ViolationCause::Search => return Violation { story: story.to_owned(), operations: Vec::new() },
+            ViolationCause::Search => {
+                return LevelViolation { story: story.to_owned(), operations: Vec::new() };
+            }
         };
         let why = why.join(&self.describe_operation(op));
-        Violation { story: format!("{story}: {why}"), operations: vec![self.find_operation_index(op)] }
+        LevelViolation { story: format!("{story}: {why}"), operations: vec![self.find_operation_index(op)] }
     }
 
     fn find_operation_index(&self, op: u32) -> usize {
@@ -249,13 +256,13 @@ impl<'c> SequentialConsistencyCheck<'c> {
     }
 
     fn describe_operation(&self, op: u32) -> String {
-        let Operation { process, f, key, input, output, outcome, .. } =
+        let HistoryOperation { process, f, key, input, output, outcome, .. } =
             &self.case.operations[self.find_operation_index(op)];
         let mut text = format!("`{}", shorten_text(f));
         for value in key.iter().chain(Some(input).filter(|input| !input.is_nil())) {
             text += &format!(" {}", value.to_short_text());
         }
-        if *outcome == Outcome::Ok && (f.is_read() || input != output) {
+        if *outcome == Completion::Ok && (f.is_read() || input != output) {
             text += &format!(" = {}", output.to_short_text());
         }
         format!("{text}` of {}", self.case.origin.describe_process(*process))

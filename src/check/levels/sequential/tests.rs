@@ -12,7 +12,7 @@ use crate::check::tests::brute_force::{
     DeliberateMistake, HistoryGenerator, SmallHistory, find_first_impossible_return,
 };
 use crate::check::{Budget, CheckInput, ModelName, Specification, Verdict, judge};
-use crate::history::{Event, Function, History, Kind, Operation, Outcome, Value};
+use crate::history::{Completion, Event, Function, History, HistoryOperation, Kind, Value};
 
 fn check_sequential_consistency(specification: &Specification, history: &History) -> LevelResult {
     check_sequential_consistency_with_budget(specification, history, &mut Budget::UNLIMITED.clone()).unwrap()
@@ -130,11 +130,11 @@ impl HistoryOfSeveralObjects {
         let operations = size.operations / objects;
         let generator = HistoryGenerator { model, operations, unique: bool::arbitrary(g), noise };
         let specification = generator.generate_history(g).specification;
-        let parts: Vec<Vec<Operation>> =
+        let parts: Vec<Vec<HistoryOperation>> =
             (0..objects).map(|_| generator.generate_history(g).history.operations().unwrap()).collect();
         let mut below = |limit: usize| u64::arbitrary(g) as usize % limit;
         let clients = 1 + below(4);
-        let mut sessions: Vec<Vec<Operation>> = vec![Vec::new(); clients];
+        let mut sessions: Vec<Vec<HistoryOperation>> = vec![Vec::new(); clients];
         interleave_lists_randomly(&parts, &mut below, |key, operation| {
             let key = Some((key as i64).into());
             (operation.clone(), key)
@@ -142,29 +142,29 @@ impl HistoryOfSeveralObjects {
         .into_iter()
         .for_each(|(operation, key)| {
             let client = below(clients);
-            sessions[client].push(Operation { key, ..operation });
+            sessions[client].push(HistoryOperation { key, ..operation });
         });
         let mut names: Vec<u64> = (0..clients as u64).collect();
         let mut events = Vec::new();
         let order =
             interleave_lists_randomly(&sessions, &mut below, |client, operation| (client, operation.clone()));
         for (client, operation) in order {
-            let Operation { f, key, input, output, outcome, returned, .. } = operation;
+            let HistoryOperation { f, key, input, output, outcome, returned, .. } = operation;
             let kind = match outcome {
-                Outcome::Ok => Kind::Ok,
-                Outcome::Fail => Kind::Fail,
-                Outcome::Info => Kind::Info,
+                Completion::Ok => Kind::Ok,
+                Completion::Fail => Kind::Fail,
+                Completion::Info => Kind::Info,
             };
             let process = names[client];
             let event =
                 |kind, value| Event { process, kind, f: f.clone(), key: key.clone(), value, time: None };
             events.push(event(Kind::Invoke, input.clone()));
-            if outcome == Outcome::Info {
+            if outcome == Completion::Info {
                 // If an operation never returns, the client continues as a new process.
                 names[client] += if returned.is_none() { clients as u64 } else { 0 };
             }
             if returned.is_some() {
-                events.push(event(kind, if outcome == Outcome::Ok { output } else { input }));
+                events.push(event(kind, if outcome == Completion::Ok { output } else { input }));
             }
         }
         HistoryOfSeveralObjects { specification, history: History::new(events) }
@@ -201,7 +201,7 @@ impl HistoryOfSeveralObjects {
         HistoryOfSeveralObjects { specification, history: History::new(events) }
     }
 
-    fn history_operations(&self) -> Vec<Operation> {
+    fn history_operations(&self) -> Vec<HistoryOperation> {
         self.history.operations().unwrap()
     }
 
@@ -216,7 +216,7 @@ impl HistoryOfSeveralObjects {
             return None;
         }
         let mut answers: Vec<(usize, usize)> = (0..operations.len())
-            .filter(|&place| operations[place].outcome == Outcome::Ok)
+            .filter(|&place| operations[place].outcome == Completion::Ok)
             .map(|place| (operations[place].returned.unwrap(), place))
             .collect();
         answers.sort_unstable();
@@ -384,12 +384,12 @@ enum PlantedCheckerBug {
     IgnoresResults,
 }
 
-fn list_sessions(operations: &[Operation], wrong: PlantedCheckerBug) -> Vec<Vec<&Operation>> {
-    let mut sessions: Vec<Vec<&Operation>> = Vec::new();
-    for operation in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {
-        let is_open = |session: &&mut Vec<&Operation>| {
+fn list_sessions(operations: &[HistoryOperation], wrong: PlantedCheckerBug) -> Vec<Vec<&HistoryOperation>> {
+    let mut sessions: Vec<Vec<&HistoryOperation>> = Vec::new();
+    for operation in operations.iter().filter(|operation| operation.outcome != Completion::Fail) {
+        let is_open = |session: &&mut Vec<&HistoryOperation>| {
             let last = session[session.len() - 1];
-            last.process == operation.process && last.outcome == Outcome::Ok
+            last.process == operation.process && last.outcome == Completion::Ok
         };
         match sessions.iter_mut().find(is_open) {
             Some(session) if wrong != PlantedCheckerBug::IgnoresSessions => session.push(operation),
@@ -397,10 +397,12 @@ fn list_sessions(operations: &[Operation], wrong: PlantedCheckerBug) -> Vec<Vec<
         }
     }
     if wrong == PlantedCheckerBug::InfoNeverHappens {
-        sessions.iter_mut().for_each(|session| session.retain(|operation| operation.outcome == Outcome::Ok));
+        sessions
+            .iter_mut()
+            .for_each(|session| session.retain(|operation| operation.outcome == Completion::Ok));
     }
     if wrong == PlantedCheckerBug::InfoContinuesSession {
-        let mut whole: Vec<Vec<&Operation>> = Vec::new();
+        let mut whole: Vec<Vec<&HistoryOperation>> = Vec::new();
         for session in sessions {
             match whole.iter_mut().find(|whole| whole[0].process == session[0].process) {
                 Some(whole) => whole.extend(session),
@@ -415,23 +417,23 @@ fn list_sessions(operations: &[Operation], wrong: PlantedCheckerBug) -> Vec<Vec<
 /// Tries every interleaving of the sessions.
 struct InterleavingSearch<'a> {
     specification: &'a Specification,
-    sessions: Vec<Vec<&'a Operation>>,
+    sessions: Vec<Vec<&'a HistoryOperation>>,
     /// The order must explain all responses up to the event `horizon`.
     horizon: usize,
     wrong: PlantedCheckerBug,
-    order: Vec<Operation>,
+    order: Vec<HistoryOperation>,
 }
 
 fn has_legal_order(
     specification: &Specification,
-    operations: &[Operation],
+    operations: &[HistoryOperation],
     horizon: usize,
     wrong: PlantedCheckerBug,
 ) -> bool {
     let mut keys: Vec<Option<&Value>> = operations.iter().map(|operation| operation.key.as_ref()).collect();
     keys.sort();
     keys.dedup();
-    let search = |operations: &[Operation]| {
+    let search = |operations: &[HistoryOperation]| {
         let sessions = list_sessions(operations, wrong);
         let done = vec![0; sessions.len()];
         InterleavingSearch { specification, sessions, horizon, wrong, order: Vec::new() }
@@ -448,30 +450,31 @@ fn has_legal_order(
 
 impl InterleavingSearch<'_> {
     fn can_complete_order(&mut self, done: &[usize]) -> bool {
-        let is_needed = |o: &Operation| o.outcome == Outcome::Ok && o.returned <= Some(self.horizon);
+        let is_needed =
+            |o: &HistoryOperation| o.outcome == Completion::Ok && o.returned <= Some(self.horizon);
         let rest = |(session, &done): (&Vec<_>, &usize)| session[done..].to_vec();
-        let left: Vec<&Operation> = self.sessions.iter().zip(done).flat_map(rest).collect();
+        let left: Vec<&HistoryOperation> = self.sessions.iter().zip(done).flat_map(rest).collect();
         if !left.iter().any(|operation| is_needed(operation)) {
             return true;
         }
         (0..done.len()).any(|session| {
             let Some(&next) = self.sessions[session].get(done[session]) else { return false };
-            let in_time = |o: &&Operation| o.returned.is_none_or(|at| at > next.invoked);
+            let in_time = |o: &&HistoryOperation| o.returned.is_none_or(|at| at > next.invoked);
             if self.wrong == PlantedCheckerBug::RespectsRealTime && !left.iter().all(in_time) {
                 return false;
             }
             let at = 2 * self.order.len();
-            let returned = next.returned.filter(|_| next.outcome == Outcome::Ok).map(|_| at + 1);
-            self.order.push(Operation { invoked: at, returned, ..next.clone() });
-            let of_key = |o: &&Operation| o.key == next.key;
-            let one: Vec<Operation> = self.order.iter().filter(of_key).cloned().collect();
+            let returned = next.returned.filter(|_| next.outcome == Completion::Ok).map(|_| at + 1);
+            self.order.push(HistoryOperation { invoked: at, returned, ..next.clone() });
+            let of_key = |o: &&HistoryOperation| o.key == next.key;
+            let one: Vec<HistoryOperation> = self.order.iter().filter(of_key).cloned().collect();
             let mistake = if self.wrong == PlantedCheckerBug::IgnoresResults {
                 DeliberateMistake::IgnoresResults
             } else {
                 DeliberateMistake::None
             };
             let all = self.sessions.iter().flatten().copied();
-            let known: Vec<Operation> = all.filter(of_key).cloned().collect();
+            let known: Vec<HistoryOperation> = all.filter(of_key).cloned().collect();
             let is_legal = find_first_impossible_return(self.specification, &one, &known, mistake).is_none();
             let mut done = done.to_vec();
             done[session] += 1;

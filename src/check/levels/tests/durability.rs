@@ -7,7 +7,7 @@ use quickcheck::{Arbitrary, Gen};
 use super::{create_register_specification, parse_history, run_quickcheck_property};
 use crate::check::tests::brute_force::{HistoryGenerator, SmallHistory};
 use crate::check::{Budget, Durability, ModelName, NilReads, Specification, Verdict, find_history_verdict};
-use crate::history::{Event, Function, History, Kind, Operation, Outcome, Value, read_jsonl};
+use crate::history::{Completion, Event, Function, History, HistoryOperation, Kind, Value, read_jsonl};
 
 fn format_durability(found: &Durability) -> String {
     let lists = [
@@ -290,7 +290,7 @@ impl FaultyRegister {
         register
     }
 
-    fn measure_durability(&self) -> (Vec<Operation>, Durability) {
+    fn measure_durability(&self) -> (Vec<HistoryOperation>, Durability) {
         let operations = History::new(self.events.clone()).operations().unwrap();
         let found =
             Durability::of(&operations, &Specification::new(ModelName::Register, Value::Nil)).unwrap();
@@ -310,7 +310,7 @@ impl<const CLIENTS: u64> Arbitrary for FaultyRegisterRun<CLIENTS> {
 }
 
 /// Nil counts as 0.
-fn extract_register_value(operation: &Operation) -> i64 {
+fn extract_register_value(operation: &HistoryOperation) -> i64 {
     let value = if operation.f == Function::Read { &operation.output } else { &operation.input };
     if let Value::Int(value) = value { *value } else { 0 }
 }
@@ -328,10 +328,10 @@ fn all_lost_writes_of_a_single_client_are_found() {
         // permanently lost.
         let last = extract_register_value(operations.last().unwrap());
         let lost = |f: Function| -> Vec<usize> {
-            let is_lost = |operation: &Operation| {
+            let is_lost = |operation: &HistoryOperation| {
                 let value = extract_register_value(operation);
                 operation.f == f
-                    && operation.outcome == Outcome::Ok
+                    && operation.outcome == Completion::Ok
                     && value > last
                     && register.lost.contains(&value)
             };
@@ -415,7 +415,7 @@ fn linearizable_histories_are_durable() {
 }
 
 fn classify_operations_by_definition(
-    operations: &[Operation],
+    operations: &[HistoryOperation],
     specification: &Specification,
 ) -> [Vec<usize>; 6] {
     let count = operations.len();
@@ -426,7 +426,9 @@ fn classify_operations_by_definition(
     let find_write = |value: &Value| {
         (0..count).find(|&at| {
             let operation = &operations[at];
-            operation.f == Function::Write && operation.outcome != Outcome::Fail && operation.input == *value
+            operation.f == Function::Write
+                && operation.outcome != Completion::Fail
+                && operation.input == *value
         })
     };
     let written = |value: &Value| match find_write(value) {
@@ -434,22 +436,23 @@ fn classify_operations_by_definition(
         write => write.map_or(i64::MAX, invoked),
     };
     let reads: Vec<usize> = (0..count)
-        .filter(|&at| is(at, &Function::Read, Outcome::Ok))
+        .filter(|&at| is(at, &Function::Read, Completion::Ok))
         .filter(|&at| !(result(at).is_nil() && specification.nil_reads == NilReads::Unknown))
         .collect();
     let is_of_failed_write = |&&read: &&usize| {
         let failed =
-            |at: usize| is(at, &Function::Write, Outcome::Fail) && operations[at].input == *result(read);
+            |at: usize| is(at, &Function::Write, Completion::Fail) && operations[at].input == *result(read);
         written(result(read)) == i64::MAX && (0..count).any(failed)
     };
     let mut dirty: Vec<usize> = reads.iter().filter(is_of_failed_write).copied().collect();
     let reads: Vec<usize> = reads.into_iter().filter(|&at| written(result(at)) <= returned(at)).collect();
     let confirmed = |value: &Value| {
-        let write = find_write(value).filter(|&at| operations[at].outcome == Outcome::Ok).map(returned);
+        let write = find_write(value).filter(|&at| operations[at].outcome == Completion::Ok).map(returned);
         let read = reads.iter().filter(|&&at| result(at) == value).map(|&at| returned(at));
         if *value == specification.initial { -1 } else { read.chain(write).min().unwrap_or(i64::MAX) }
     };
-    let acknowledged: Vec<usize> = (0..count).filter(|&at| is(at, &Function::Write, Outcome::Ok)).collect();
+    let acknowledged: Vec<usize> =
+        (0..count).filter(|&at| is(at, &Function::Write, Completion::Ok)).collect();
     let Some(&last) = reads.last() else { return [vec![], acknowledged, dirty, vec![], vec![], vec![]] };
     let last_reads = reads.iter().filter(|&&at| returned(at) > invoked(last));
     let survivor = last_reads.map(|&at| confirmed(result(at))).max().unwrap();
@@ -461,7 +464,8 @@ fn classify_operations_by_definition(
         |write: usize| reads.iter().copied().filter(move |&read| *result(read) == operations[write].input);
     let is_lost = |&&at: &&usize| written(&operations[at].input) > survivor && returned(at) < invoked(last);
     let is_unread = |&&at: &&usize| returned(at) > invoked(last) && reads_of(at).next().is_none();
-    let is_recovered = |&at: &usize| is(at, &Function::Write, Outcome::Info) && reads_of(at).next().is_some();
+    let is_recovered =
+        |&at: &usize| is(at, &Function::Write, Completion::Info) && reads_of(at).next().is_some();
     let recovered: Vec<usize> = (0..count).filter(is_recovered).collect();
     let absences = |write: usize| {
         let is_absent =

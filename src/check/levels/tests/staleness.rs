@@ -10,7 +10,7 @@ use crate::check::tests::brute_force::{HistoryGenerator, SmallHistory};
 use crate::check::{
     Budget, ModelName, NilReads, Specification, Staleness, StalenessBounds, Verdict, find_history_verdict,
 };
-use crate::history::{Function, History, Kind, Outcome, Value};
+use crate::history::{Completion, Function, History, Kind, Value};
 
 /// The sort key of an event contains its time, its rank among simultaneous events, and its index.
 type EventSortKey = (u64, u8, usize);
@@ -32,7 +32,7 @@ fn list_timed_accesses(history: &History, specification: &Specification) -> Vec<
     let moment = |index: usize| (history.events[index].time.unwrap_or_default().as_ns(), 1, index);
     let mut accesses = Vec::new();
     for (number, operation) in history.operations().unwrap().iter().enumerate() {
-        let is_certain = operation.outcome == Outcome::Ok;
+        let is_certain = operation.outcome == Completion::Ok;
         let invoked = moment(operation.invoked);
         let returned = operation.returned.filter(|_| is_certain).map_or(END, moment);
         let mut add = |is_read, value: &Value| {
@@ -42,7 +42,7 @@ fn list_timed_accesses(history: &History, specification: &Specification) -> Vec<
         let has_result =
             |value: &Value| is_certain && !(value.is_nil() && specification.nil_reads == NilReads::Unknown);
         match (&operation.f, operation.input.as_pair()) {
-            _ if operation.outcome == Outcome::Fail => {}
+            _ if operation.outcome == Completion::Fail => {}
             (Function::Read, _) if has_result(&operation.output) => add(true, &operation.output),
             (Function::Write, _) => add(false, &operation.input),
             (Function::Cas, Some((old, new))) => {
