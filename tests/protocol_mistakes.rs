@@ -1,6 +1,7 @@
 //! Mistakes in a protocol end with a clear result, not with an endless run or an unclear panic.
 
 use std::convert::Infallible;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use atropos::check::Verdict;
 use atropos::history::{self, Value};
@@ -8,6 +9,7 @@ use atropos::prelude::*;
 use atropos::protocols::kv_service::KvService;
 use atropos::protocols::raft::{Raft, RaftAdmin, RaftConfig};
 use atropos::scenario::{Source, read};
+use atropos::sweep::{Interrupt, run_twice};
 
 /// A message with a size in bytes.
 #[derive(Clone, Copy, Hash, Debug)]
@@ -25,6 +27,9 @@ enum Mistake {
     SendsHugeMessages,
     SendsToMissingNode,
     Panics,
+    GrowsItsState,
+    GrowsItsDisk,
+    ObservesGlobalState,
 }
 
 const BUGS: [(&str, Mistake); 4] = [
@@ -34,21 +39,26 @@ const BUGS: [(&str, Mistake); 4] = [
     ("faulty/panics", Mistake::Panics),
 ];
 
-struct Faulty(Mistake);
+#[derive(Clone, Hash, Debug)]
+struct Block(Vec<u8>);
+
+impl Payload for Block {}
+
+struct Faulty(Mistake, Vec<Block>);
 
 impl Process for Faulty {
     type Config = Mistake;
     type Message = Message;
-    type Record = Infallible;
+    type Record = Block;
     type Request = Operation;
     type Response = Reply;
     type Admin = Infallible;
-    type Observation = ();
+    type Observation = u64;
     type Timer = ();
 
-    fn start(mistake: &Mistake, _: Boot<Infallible>, ctx: &mut Context<Self>) -> Self {
+    fn start(mistake: &Mistake, _: Boot<Block>, ctx: &mut Context<Self>) -> Self {
         ctx.set_timer((), SimDuration::from_secs(1));
-        Faulty(*mistake)
+        Faulty(*mistake, Vec::new())
     }
 
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
@@ -57,6 +67,15 @@ impl Process for Faulty {
             Mistake::SendsHugeMessages => (0..20).for_each(|_| ctx.send(NodeId(1), Message(u32::MAX))),
             Mistake::SendsToMissingNode => ctx.send(NodeId(9), Message(0)),
             Mistake::Panics => panic!("the log is empty"),
+            Mistake::GrowsItsState => self.1.push(Block(vec![1; 10_000])),
+            Mistake::GrowsItsDisk => _ = ctx.write(Block(vec![1; 10_000])),
+            Mistake::ObservesGlobalState => {
+                static COUNTER: AtomicU64 = AtomicU64::new(0);
+                ctx.observe(COUNTER.fetch_add(1, Ordering::Relaxed));
+            }
+        }
+        if matches!(self.0, Mistake::GrowsItsState | Mistake::GrowsItsDisk) {
+            ctx.set_timer((), SimDuration::from_us(20));
         }
     }
 
@@ -121,6 +140,41 @@ fn mistakes_of_a_protocol_are_explained() {
         let (found, details) = run_mistake(bug);
         assert!(found == verdict && details.contains(words), "{bug}: {found}, {details}");
     }
+}
+
+fn read_scenario_of_one_node(keys: &str) -> Scenario {
+    let text = format!("protocol = 'faulty'\nnodes = 1\nduration = '5s'\n{keys}");
+    let source = Source { path: "faulty.toml", name: "faulty".to_owned(), text: text.as_bytes() };
+    read(source, &[FAULTY.spec]).unwrap_or_else(|problems| panic!("{problems}"))
+}
+
+/// Without the limit, each run would need 2 GB.
+#[test]
+#[cfg(target_os = "linux")]
+fn memory_limit_ends_a_run_with_growing_nodes() {
+    let scenario = read_scenario_of_one_node("limits.memory_bytes = 100_000_000");
+    for mistake in [Mistake::GrowsItsState, Mistake::GrowsItsDisk] {
+        let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+            Simulation::<Faulty, _, _>::new(mistake).run(scenario, seed, watcher)
+        };
+        let (outcome, difference) = run_twice(run, &scenario, Seed(0), &Interrupt::default()).unwrap();
+        let detail = outcome.checks.last().unwrap().detail.clone().unwrap_or_default();
+        assert_eq!(outcome.verdict, Verdict::Unknown);
+        assert!(detail.contains("n0") && detail.ends_with("see `limits.memory_bytes`"), "{detail}");
+        assert!(difference.is_none(), "{difference:?}");
+    }
+}
+
+#[test]
+fn determinism_check_compares_observations() {
+    let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+        Simulation::<Faulty, _, _>::new(Mistake::ObservesGlobalState).run(scenario, seed, watcher)
+    };
+    let (_, difference) =
+        run_twice(run, &read_scenario_of_one_node(""), Seed(0), &Interrupt::default()).unwrap();
+    let difference = difference.expect("the observations differ");
+    assert_eq!(difference.to_string(), "two runs differ first in event 2, at 1.000000000s");
+    assert_ne!(difference.traced[0], difference.traced[1]);
 }
 
 /// A client that panics at its start.

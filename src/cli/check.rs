@@ -1,6 +1,5 @@
 //! `atropos check`: checks a history file.
 
-use std::fs;
 use std::str::FromStr;
 
 use clap::Args;
@@ -14,7 +13,7 @@ use crate::check::{
 use crate::history::{HistoryError, KeyDetection, Value};
 use crate::report::history_check::HistoryCheckResults;
 use crate::report::summary_line::pluralize;
-use crate::sweep::{self, CheckLimits, RequestedConsistency, Stopwatch};
+use crate::sweep::{self, CheckLimits, RequestedConsistency, Stopwatch, read_peak_memory};
 
 /// Check a history file of atropos, Jepsen, Knossos, Porcupine or elle-cli
 #[derive(Debug, Args)]
@@ -161,12 +160,6 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
         durability: durability.transpose().map_err(|why| format!("--durability: {why}"))?,
     };
     write_results(&results, args.json, session)
-}
-
-fn read_peak_memory() -> u64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let kilobytes = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix("kB"));
-    kilobytes.and_then(|kilobytes| kilobytes.trim().parse::<u64>().ok()).unwrap_or(0) * 1024
 }
 
 fn write_results(results: &HistoryCheckResults, json: bool, session: &mut CommandContext) -> Result<()> {

@@ -107,6 +107,7 @@ mod tests {
         operations: 7,
         message_bytes: 100,
         transit_bytes: 1_000,
+        memory_bytes: None,
     };
 
     fn create_test_receiver() -> Option<Address> {

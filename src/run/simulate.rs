@@ -1,5 +1,7 @@
 //! Simulates one run, from the first event to the verdict.
 
+use std::fmt;
+
 use super::consistency::{HistoryChecker, compare_replicas, expect_valid_history, explain_missing_leader};
 use super::fault_occurrences::FaultRecorder;
 use super::limits::{RunLimitChecker, RunProgress};
@@ -230,8 +232,14 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             observer.backlog = observer.backlog.max(world.find_longest_inbox());
         }
         let is_violated = observer.impossible.is_some() || observer.monitor.is_violated();
-        if is_violated || !observer.watcher.on_event(world.digest()) {
+        if is_violated {
             break;
+        }
+        if !observer.watcher.on_event(world.digest()) {
+            let Some(limit) = observer.watcher.describe_reached_limit() else { break };
+            let place =
+                world.find_next_receiver().map_or(String::new(), |to| format!(", before an event at {to}"));
+            return Some(format!("the run was cut short at {}{place}: {limit}", world.now()));
         }
     }
     // After `on_check_step`, the watcher attributes a panic to the checks, not to an event.
@@ -245,6 +253,8 @@ struct RunObserver<'w, M> {
     faults: FaultRecorder,
     watcher: &'w mut dyn Watcher,
     traces: bool,
+    /// True if the watcher needs observations or their trace lines.
+    forwards_observations: bool,
     role_starts: &'w [NodeId],
     event: u64,
     liveness: LivenessChecker,
@@ -269,6 +279,7 @@ impl<'w, M> RunObserver<'w, M> {
             monitor,
             recorder,
             faults,
+            forwards_observations: traces || watcher.listens(),
             watcher,
             traces,
             role_starts,
@@ -277,6 +288,16 @@ impl<'w, M> RunObserver<'w, M> {
             backlog,
             online,
             impossible,
+        }
+    }
+
+    #[cold]
+    fn forward_observation(&mut self, at: SimTime, node: NodeId, observation: &dyn fmt::Debug) {
+        self.watcher.on_observation(observation);
+        if self.traces {
+            let text = format_event(node, observation, self.role_starts);
+            let place = node.to_string();
+            self.watcher.on_line(TraceLine { event: self.event, time: at, kind: "observe", place, text });
         }
     }
 }
@@ -304,10 +325,8 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
 
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {
         self.monitor.observe(at, node, observation);
-        if self.traces {
-            let text = format_event(node, observation, self.role_starts);
-            let place = node.to_string();
-            self.watcher.on_line(TraceLine { event: self.event, time: at, kind: "observe", place, text });
+        if self.forwards_observations {
+            self.forward_observation(at, node, observation);
         }
     }
 

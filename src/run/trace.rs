@@ -15,9 +15,22 @@ pub trait Watcher {
 
     fn on_line(&mut self, _line: TraceLine) {}
 
+    /// If `listens` returns true, the run calls [`on_observation`](Watcher::on_observation).
+    fn listens(&self) -> bool {
+        false
+    }
+
+    /// Receives each observation that a node reports to the monitors. The digest does not cover observations.
+    fn on_observation(&mut self, _observation: &dyn fmt::Debug) {}
+
     /// The digest covers all events so far. If `on_event` returns false, the run ends.
     fn on_event(&mut self, _digest: Digest) -> bool {
         true
+    }
+
+    /// If the watcher has ended the run because of a limit, describes the limit. The verdict is then `unknown`.
+    fn describe_reached_limit(&self) -> Option<String> {
+        None
     }
 
     /// A run calls `on_check_step` after the last event, and then repeatedly during the check of the history.

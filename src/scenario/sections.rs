@@ -51,9 +51,9 @@ pub const NODE: Section = Section {
 
 pub const LIMITS: Section = Section {
     name: "limits",
-    doc: "Limits for the events, operations and messages of a run. A run that exceeds a limit ends early with \
-          the verdict `unknown`. With the default limits, a run of a built-in protocol needs at most about \
-          2 GB of memory. The state of the nodes and the records on their disks have no size limit.",
+    doc: "Limits for the events, operations, messages and memory of a run. A run that exceeds a limit ends \
+          early with the verdict `unknown`. With the default limits, a run of a built-in protocol needs at \
+          most about 2 GB of memory.",
     keys: Limits::KEYS,
 };
 
@@ -79,6 +79,11 @@ settings! {
         pub message_bytes: u64 = 64 << 20, BYTES;
         /// Maximum total size of all messages in transit, by default 1 GiB.
         pub transit_bytes: u64 = 1 << 30, BYTES;
+        /// Maximum memory of the whole program, including the state and the disks of all nodes. The default is
+        /// three quarters of the memory of the machine or container. This limit works only on Linux, and does
+        /// not end a run at a reproducible event. If a sweep exceeds the limit, other runs in progress can end
+        /// too.
+        pub memory_bytes: Option<u64> = None, BYTES;
     }
     pub(super) fn from_settings(settings: &Settings, nodes: u32) -> Self;
 }

@@ -1,8 +1,10 @@
 //! Finds the first event in which two runs of a seed differ.
 //! The digest trail of a run contains the lowest 16 bits of the digest after each event.
 
-use std::fmt;
+use std::fmt::{self, Write as _};
+use std::hash::Hasher;
 
+use super::memory::has_exhausted_memory;
 use super::{Interrupt, Interrupted, RunFunction, run_guarded};
 use crate::base::{Digest, Seed};
 use crate::run::{Outcome, TraceLine, Watcher};
@@ -33,23 +35,27 @@ pub(crate) fn run_twice_and_record_digests(
 ) -> Result<(Outcome, Option<RunDifference>, Vec<u8>), Interrupted> {
     let run = |watcher: &mut dyn Watcher| run_guarded(runner, scenario, seed, watcher, interrupt);
     let (mut recorded, mut recorder) = (Vec::new(), EventDigestRecorder::default());
-    let on_event = |digest| {
-        recorded.push(digest);
-        recorder.on_event(digest)
-    };
-    let first = run(&mut CallbackWatcher { traces: false, on_line: |_| {}, on_event })?;
+    let mut watcher = ObservationHasher::new(|events, all| {
+        recorded.push(all);
+        recorder.on_event(events)
+    });
+    let (first, first_observations) = (run(&mut watcher)?, watcher.observations);
     let trail = recorder.trail;
     let (mut equal, mut differs) = (0, false);
-    let on_event = |digest| {
-        differs = recorded.get(equal) != Some(&digest);
+    let mut watcher = ObservationHasher::new(|_, all| {
+        differs = recorded.get(equal) != Some(&all);
         equal += usize::from(!differs);
         !differs
-    };
-    let second = run(&mut CallbackWatcher { traces: false, on_line: |_| {}, on_event })?;
+    });
+    let (second, second_observations) = (run(&mut watcher)?, watcher.observations);
     // If an event violates an invariant, the run ends without a call to the watcher.
-    let has_other_end = first.digest != second.digest || first.counters.events != second.counters.events;
+    let has_other_end = (first.digest, first.counters.events, first_observations)
+        != (second.digest, second.counters.events, second_observations);
     let event = (differs || equal < recorded.len() || has_other_end).then_some(equal as u64 + 1);
-    if event.is_none() && have_same_results(&first, &second) {
+    // The memory limit ends two equal runs at different events.
+    let is_prefix = !differs || equal == recorded.len();
+    let is_cut_short = || is_prefix && [&first, &second].into_iter().any(has_exhausted_memory);
+    if (event.is_none() && have_same_results(&first, &second)) || is_cut_short() {
         return Ok((first, None, trail));
     }
     let mut traced = [Vec::new(), Vec::new()];
@@ -61,7 +67,7 @@ pub(crate) fn run_twice_and_record_digests(
                 remaining > 0
             };
             let on_line = |line: TraceLine| lines.extend(Some(line).filter(|line| line.event == event));
-            run(&mut CallbackWatcher { traces: true, on_line, on_event })?;
+            run(&mut TraceWatcher { on_line, on_event })?;
         }
     }
     Ok((first, Some(RunDifference { event, traced }), trail))
@@ -85,15 +91,45 @@ impl fmt::Display for RunDifference {
     }
 }
 
-pub(super) struct CallbackWatcher<L, E> {
-    pub(super) traces: bool,
+/// After each event, calls `on_event` with the digest of the events, and a hash that also covers observations.
+struct ObservationHasher<E> {
+    observations: Digest,
+    text: String,
+    on_event: E,
+}
+
+impl<E: FnMut(Digest, u64) -> bool> ObservationHasher<E> {
+    fn new(on_event: E) -> Self {
+        ObservationHasher { observations: Digest::new(), text: String::new(), on_event }
+    }
+}
+
+impl<E: FnMut(Digest, u64) -> bool> Watcher for ObservationHasher<E> {
+    fn listens(&self) -> bool {
+        true
+    }
+
+    /// Observations need not implement `Hash`, so the watcher hashes their text.
+    fn on_observation(&mut self, observation: &dyn fmt::Debug) {
+        self.text.clear();
+        let _ = write!(self.text, "{observation:?}");
+        self.observations.write(self.text.as_bytes());
+    }
+
+    fn on_event(&mut self, digest: Digest) -> bool {
+        (self.on_event)(digest, digest.value() ^ self.observations.value())
+    }
+}
+
+/// Receives the trace of a run. Such a run needs no check of the history.
+pub(super) struct TraceWatcher<L, E> {
     pub(super) on_line: L,
     pub(super) on_event: E,
 }
 
-impl<L: FnMut(TraceLine), E: FnMut(Digest) -> bool> Watcher for CallbackWatcher<L, E> {
+impl<L: FnMut(TraceLine), E: FnMut(Digest) -> bool> Watcher for TraceWatcher<L, E> {
     fn traces(&self) -> bool {
-        self.traces
+        true
     }
 
     fn on_line(&mut self, line: TraceLine) {
@@ -104,9 +140,8 @@ impl<L: FnMut(TraceLine), E: FnMut(Digest) -> bool> Watcher for CallbackWatcher<
         (self.on_event)(digest)
     }
 
-    /// A run that is traced only for its events needs no check of the history.
     fn on_check_step(&mut self) -> bool {
-        !self.traces
+        false
     }
 }
 

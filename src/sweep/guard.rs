@@ -1,8 +1,11 @@
-//! Catches the panics of a run, so that a panic does not end the sweep.
+//! Protects a sweep from a run that panics or exhausts the memory.
 //!
 //! A run that panics gets the verdict `invalid` and the failed check `panic`.
 
-use super::determinism::CallbackWatcher;
+use std::fmt;
+
+use super::determinism::TraceWatcher;
+use super::memory::MemoryGuard;
 use super::{Interrupt, Interrupted};
 use crate::base::{Digest, Seed};
 use crate::check::Verdict;
@@ -18,7 +21,9 @@ pub fn run_guarded(
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
     let (is_interrupted, is_checking, events, digest) = (false, false, 0, Digest::new());
-    let mut progress = RunInterrupter { watcher, interrupt, is_interrupted, is_checking, events, digest };
+    let memory = MemoryGuard::new(scenario.limits.memory_bytes);
+    let mut progress =
+        RunInterrupter { watcher, interrupt, memory, is_interrupted, is_checking, events, digest };
     let result = catch_panic(|| run(scenario, seed, &mut progress));
     let RunInterrupter { is_interrupted, is_checking, events, digest, .. } = progress;
     if is_interrupted {
@@ -30,8 +35,7 @@ pub fn run_guarded(
         let mut event = None;
         let on_line =
             |line: TraceLine| event = event.take().or(Some(line).filter(|line| line.event > events));
-        let mut watcher =
-            CallbackWatcher { traces: true, on_line, on_event: |_| !interrupt.is_interrupted() };
+        let mut watcher = TraceWatcher { on_line, on_event: |_| !interrupt.is_interrupted() };
         let _ = catch_panic(|| run(scenario, seed, &mut watcher));
         event.map(|TraceLine { time, kind, place, .. }| (time, format!("while handling {kind} {place}")))
     };
@@ -73,6 +77,7 @@ pub fn has_panicked(outcome: &Outcome) -> bool {
 struct RunInterrupter<'w> {
     watcher: &'w mut dyn Watcher,
     interrupt: &'w Interrupt,
+    memory: MemoryGuard,
     /// An interrupted run has an incomplete outcome, which must not count as a result.
     is_interrupted: bool,
     is_checking: bool,
@@ -89,10 +94,22 @@ impl Watcher for RunInterrupter<'_> {
         self.watcher.on_line(line);
     }
 
+    fn listens(&self) -> bool {
+        self.watcher.listens()
+    }
+
+    fn on_observation(&mut self, observation: &dyn fmt::Debug) {
+        self.watcher.on_observation(observation);
+    }
+
     fn on_event(&mut self, digest: Digest) -> bool {
         (self.events, self.digest) = (self.events + 1, digest);
         self.is_interrupted |= self.interrupt.is_interrupted();
-        self.watcher.on_event(digest) && !self.is_interrupted
+        self.watcher.on_event(digest) && !self.is_interrupted && !self.memory.is_exhausted(self.events)
+    }
+
+    fn describe_reached_limit(&self) -> Option<String> {
+        self.memory.describe_reached_limit().or_else(|| self.watcher.describe_reached_limit())
     }
 
     fn on_check_step(&mut self) -> bool {

@@ -87,6 +87,7 @@ const LIMITS: Limits = Limits {
     operations: 1_875_000,
     message_bytes: 64 << 20,
     transit_bytes: 1 << 30,
+    memory_bytes: None,
 };
 
 fn duration_from_ms(ms: u64) -> SimDuration {

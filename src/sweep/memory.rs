@@ -1,0 +1,126 @@
+//! Ends a run before the process runs out of memory.
+//!
+//! The simulator cannot measure the state of a node, so the guard measures the memory of the whole process.
+//! This works only on Linux. Unlike other limits, the memory limit ends a run at an unpredictable event.
+
+use std::fs;
+use std::sync::LazyLock;
+
+use super::Stopwatch;
+use crate::run::{LIMITS, Outcome};
+
+const SEE_KEY: &str = "see `limits.memory_bytes`";
+/// Reading the clock after each event would slow down the run.
+const EVENTS_PER_CLOCK_READING: u64 = 64;
+const SECONDS_PER_MEASUREMENT: f64 = 0.01;
+
+pub(super) struct MemoryGuard {
+    /// In bytes.
+    limit: u64,
+    last_measurement: Stopwatch,
+    /// The memory of the process at the last measurement, in bytes.
+    resident: Option<u64>,
+    is_exhausted: bool,
+}
+
+impl MemoryGuard {
+    pub(super) fn new(limit: Option<u64>) -> Self {
+        static DEFAULT_LIMIT: LazyLock<u64> = LazyLock::new(|| find_default_limit(read_file));
+        let limit = limit.unwrap_or_else(|| *DEFAULT_LIMIT);
+        MemoryGuard { limit, last_measurement: Stopwatch::start(), resident: None, is_exhausted: false }
+    }
+
+    /// `events` is the number of events of the run so far.
+    #[inline]
+    pub(super) fn is_exhausted(&mut self, events: u64) -> bool {
+        if events.is_multiple_of(EVENTS_PER_CLOCK_READING) {
+            self.measure_if_due();
+        }
+        self.is_exhausted
+    }
+
+    #[cold]
+    fn measure_if_due(&mut self) {
+        if self.last_measurement.elapsed_seconds() >= SECONDS_PER_MEASUREMENT {
+            self.last_measurement = Stopwatch::start();
+            self.add_measurement(read_process_status("VmRSS:"));
+        }
+    }
+
+    /// The allocator may keep the memory of earlier runs, so only growth beyond the limit ends a run.
+    fn add_measurement(&mut self, resident: u64) {
+        let earlier = self.resident.replace(resident);
+        self.is_exhausted = earlier.is_some_and(|earlier| resident > earlier.max(self.limit));
+    }
+
+    pub(super) fn describe_reached_limit(&self) -> Option<String> {
+        let resident = self.resident.filter(|_| self.is_exhausted)?;
+        Some(format!("the program uses {} MiB of memory: {SEE_KEY}", resident >> 20))
+    }
+}
+
+pub(super) fn has_exhausted_memory(outcome: &Outcome) -> bool {
+    let limits = outcome.checks.iter().filter(|check| check.name == LIMITS);
+    limits.filter_map(|check| check.detail.as_ref()).any(|detail| detail.ends_with(SEE_KEY))
+}
+
+/// Returns 0 if the peak is unknown.
+pub(crate) fn read_peak_memory() -> u64 {
+    read_process_status("VmHWM:")
+}
+
+fn read_process_status(label: &str) -> u64 {
+    find_number(&read_file("/proc/self/status"), label).unwrap_or(0) * 1024
+}
+
+fn read_file(path: &str) -> String {
+    fs::read_to_string(path).unwrap_or_default()
+}
+
+/// Returns the number that follows `label` at the start of a line.
+fn find_number(text: &str, label: &str) -> Option<u64> {
+    text.lines().find_map(|line| line.strip_prefix(label)?.split_whitespace().next()?.parse().ok())
+}
+
+fn find_default_limit(read: impl Fn(&str) -> String) -> u64 {
+    let machine = find_number(&read("/proc/meminfo"), "MemTotal:").map(|kilobytes| kilobytes * 1024);
+    let container = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
+    let physical = container.iter().filter_map(|path| find_number(&read(path), "")).chain(machine);
+    // `ulimit -v` also counts reserved memory, and a growing vector reserves up to twice its size.
+    let address_space = find_number(&read("/proc/self/limits"), "Max address space").map(|bytes| bytes / 3);
+    physical.map(|bytes| bytes / 4 * 3).chain(address_space).min().unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_growth_beyond_the_limit_ends_a_run() {
+        let exhausts = |measurements: [u64; 3]| {
+            let mut guard = MemoryGuard::new(Some(100));
+            measurements.map(|resident| {
+                guard.add_measurement(resident);
+                guard.describe_reached_limit().is_some()
+            })
+        };
+        assert_eq!(exhausts([50, 100, 101]), [false, false, true]);
+        assert_eq!(exhausts([200, 200, 150]), [false; 3]);
+    }
+
+    #[test]
+    fn default_limit_follows_the_smallest_limit_of_the_system() {
+        let limit = |container: &str, address_space: &str| {
+            find_default_limit(|path| match path {
+                "/proc/meminfo" => "MemTotal:        8 kB\nMemFree: 1 kB".to_owned(),
+                "/sys/fs/cgroup/memory.max" => format!("{container}\n"),
+                "/proc/self/limits" => format!("Max address space   {address_space}   unlimited   bytes"),
+                _ => String::new(),
+            })
+        };
+        assert_eq!(limit("max", "unlimited"), 6 * 1024);
+        assert_eq!(limit("4000", "unlimited"), 3_000);
+        assert_eq!(limit("4000", "6000"), 2_000);
+        assert_eq!(find_default_limit(|_| String::new()), u64::MAX);
+    }
+}
