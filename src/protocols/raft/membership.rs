@@ -325,6 +325,18 @@ impl Raft {
         }
     }
 
+    /// With `activation = "apply"`, a new voter cannot campaign until it learns that its addition is committed. If
+    /// it also has the latest log, it rejects all other candidates, so one of them must report the commit.
+    pub(super) fn inform_new_voter(&self, node: NodeId, its_commit: LogIndex, ctx: &mut Context<Self>) {
+        let (index, (changed_at, members)) =
+            (self.commit_index, self.membership.configuration_at_index(self.commit_index));
+        let is_candidate = matches!(self.role, Role::PreCandidate { .. } | Role::Candidate { .. });
+        let is_needed = is_candidate && members.is_voter(node) && its_commit < changed_at;
+        if let Some(term) = self.log.term_at_index(index).filter(|_| is_needed) {
+            ctx.send(node, Message::Committed { index, term });
+        }
+    }
+
     /// If two logs have the same term at an index, they are equal up to this index (Raft §5.3).
     pub(super) fn on_reported_commit_index(&mut self, index: LogIndex, term: Term, ctx: &mut Context<Self>) {
         let is_leader = matches!(self.role, Role::Leader(_));

@@ -161,7 +161,10 @@ impl Process for Raft {
                 self.queue_read(ReadRequester::Follower { node: from, question }, ctx);
             }
             Message::ReadIndexIs { question, index, .. } => self.on_read_index_response(question, index, ctx),
-            Message::Committed { index, term } => self.on_reported_commit_index(index, term, ctx),
+            Message::Committed { index, term } => {
+                self.on_reported_commit_index(index, term, ctx);
+                self.inform_new_voter(from, index, ctx);
+            }
             _ => {}
         }
     }

@@ -270,3 +270,18 @@ fn members_learn_commit_index_from_removed_node() {
     node.receive_message(3, told(0, 0));
     assert_eq!(node.raft.commit_index, LogIndex(1));
 }
+
+/// Node 3 may have the latest log, but cannot campaign until it learns that it is a voter.
+#[test]
+fn candidate_reports_commit_index_to_new_voter() {
+    let entries =
+        [create_noop_entry(1), create_configuration_entry(1, create_voter_configuration(&[0, 1, 3]))];
+    let records = vec![create_entries_record(1, &entries, 2)];
+    let mut node = TestNode::start_node(config_with_members_active_after_apply(), BootKind::Restart, records);
+    let committed = |index| Message::Committed { index: LogIndex(index), term: Term(1) };
+    assert_eq!(node.receive_message(3, committed(1)), [], "a follower waits for its leader");
+    node.expire_timer(Timer::Election);
+    assert_eq!(node.receive_message(3, committed(1)), [committed(2)]);
+    assert_eq!(node.receive_message(3, committed(2)), []);
+    assert_eq!(node.receive_message(4, committed(1)), [], "node 4 is no voter");
+}
