@@ -75,6 +75,13 @@ fn crashes_at_moment(target: Target, condition: MomentCondition) -> Vec<(u64, u3
 }
 
 #[test]
+fn moments_before_since_do_not_count() {
+    let condition =
+        MomentCondition { since: SimTime::ZERO + MS(21), nth: Some(2), ..MomentCondition::new("received") };
+    assert_eq!(crashes_at_moment(Target::Itself, condition), [(31, 1)]);
+}
+
+#[test]
 fn fault_hits_the_nodes_of_its_moment() {
     let condition = MomentCondition::new("received");
     assert_eq!(crashes_at_moment(Target::Itself, condition.clone()), [(11, 1), (21, 1), (31, 1), (41, 1)]);

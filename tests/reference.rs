@@ -50,8 +50,11 @@ fn scenario_of(protocol: &ProtocolSpec, example: &str) -> String {
 fn faults_that_break_lease_reads_are_documented() {
     let lease = VariedValue::Word("lease");
     let leases = registry::specs().into_iter().flat_map(|protocol| protocol.varies);
-    let faults: Vec<&str> =
-        leases.filter(|key| key.values == [lease]).flat_map(|key| key.unless).copied().collect();
+    let faults: Vec<&str> = leases
+        .filter(|key| matches!(key.values, [VariedValue::WithFaults(value, _)] if **value == lease))
+        .flat_map(|key| key.unless)
+        .copied()
+        .collect();
     assert!(faults.contains(&"stop_clock"), "{faults:?}");
     for kind in list_schedulable_fault_kinds().filter(|kind| faults.contains(&kind.name)) {
         assert!(kind.doc.contains("Lease reads"), "{}", kind.name);
@@ -176,7 +179,7 @@ fn short_names_find_all_matching_topics() {
     );
     assert_eq!(found("crash.target"), ["faults.crash.target"]);
     assert_eq!(found("faults.0.every"), ["faults.every"]);
-    assert_eq!(found("nodes"), ["nodes", "topology.nodes"]);
+    assert_eq!(found("nodes"), ["nodes", "topology.nodes", "node_settings.nodes"]);
     assert!(found("target").len() >= 4);
     assert_eq!(found("nothing-of-ours"), Vec::<String>::new());
     assert_eq!(reference.find_similar_name("network.los").as_deref(), Some("network.loss"));

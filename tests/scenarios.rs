@@ -57,11 +57,17 @@ fn every_scenario_except_canaries_passes_its_checks() {
             continue;
         }
         scenario.duration = SimDuration::from_secs(20);
-        for seed in 0..4 {
+        let operations = [0, 1, 2, 3].map(|seed| {
             let outcome = registry::run(&scenario, Seed(seed), &mut ());
             assert_eq!(outcome.verdict, Verdict::Valid, "{name} seed {seed}: {:?}", outcome.checks);
-            assert!(outcome.operations.ok > 100, "{name} seed {seed}: {:?}", outcome.operations);
-        }
+            outcome.operations.ok
+        });
+        // A hunt has few operations outside its faults, and its faults can prevent nearly all of them.
+        let has_enough = match name.starts_with("hunt/") {
+            true => operations.iter().sum::<u64>() > 400,
+            false => operations.iter().all(|ok| *ok > 100),
+        };
+        assert!(has_enough, "{name}: {operations:?}");
     }
 }
 

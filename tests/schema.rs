@@ -361,7 +361,8 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
         }
         KeyKind::Node => stream.between(0, 6).to_string(),
         KeyKind::Nodes => node_list(stream),
-        KeyKind::NodeGroups => {
+        KeyKind::ProtocolSettings => pick(stream, &["{}", "[]", "\"pre_vote\""]).to_owned(),
+        KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups => {
             let groups: Vec<String> = (0..below(stream, 4)).map(|_| node_list(stream)).collect();
             format!("[{}]", groups.join(", "))
         }

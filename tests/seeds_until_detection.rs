@@ -1,12 +1,13 @@
-//! Measures how many seeds the scenarios in `scenarios/hunt/` need to find the planted bugs of each protocol. A hunt
-//! runs consecutive seeds until the first failure. The hunts for a bug start at different seeds.
+//! Measures how many seeds the scenarios in `scenarios/hunt/` need to find the planted bugs of each protocol, without
+//! and with guidance. A hunt runs consecutive seeds until the first failure. The hunts for a bug start at different
+//! seeds.
 //!
 //! ```sh
 //! cargo test --release --test seeds_until_detection -- --ignored --nocapture
 //! ```
 //!
 //! writes `results/reference/raft-bugs.csv`, `paxos-bugs.csv`, `multi-paxos-bugs.csv`, `primary-secondary-bugs.csv` and
-//! `abd-bugs.csv`. This takes half an hour of CPU time. The row `sound` counts failures without a planted bug. Without
+//! `abd-bugs.csv`. This takes an hour of CPU time. The row `sound` counts failures without a planted bug. Without
 //! `--ignored`, the test only hunts a few bugs that are easy to find.
 
 #![expect(
@@ -19,7 +20,6 @@ mod shipped;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::Instant;
 
@@ -28,14 +28,15 @@ use atropos::base::keys::BugSwitch;
 use atropos::protocols::{abd, multi_paxos, paxos, primary_secondary, raft};
 use atropos::registry;
 use atropos::scenario::Scenario;
+use atropos::sweep::{Guide, Interrupt, count_available_threads, in_order, run_guarded};
 
 /// Hunts for each bug, and the distance between their first seeds.
 const HUNTS: u64 = 10;
 const SEED_STEP: u64 = 1_000_000;
-/// Maximum number of seeds of a hunt. If the first hunt reaches it, there is no second one.
-const MAX_SEEDS: u64 = 10_000;
-/// No further hunt for a bug starts after this number of seeds in total.
-const MAX_TOTAL_SEEDS: u64 = 5_000;
+/// No settings of `scenarios/hunt/` were chosen with seeds from `FIRST_SEED` on.
+const FIRST_SEED: u64 = 2_000_000_000;
+/// Maximum number of seeds of a hunt, which need about a minute. If the first two hunts reach it, no third follows.
+const MAX_SEEDS: u64 = 20_000;
 
 /// The planted bugs of a protocol.
 struct BugHunt {
@@ -73,12 +74,16 @@ fn scenario_with_bug(name: &str, bug: &str) -> Scenario {
     Scenario { bugs: vec![bug.to_owned()], ..shipped::scenario(name, &[]) }
 }
 
-/// The number of seeds from `base` until the first failure, and the check that fails.
+/// The number of seeds from `base` until the first failure, and the check that fails. The hunt is guided if the
+/// scenario records states.
 fn hunt(scenario: &Scenario, base: u64) -> Option<(u64, &'static str)> {
+    let mut guide = Guide::new(Seed(base));
     (0..MAX_SEEDS).find_map(|nth| {
-        let run = || registry::run(scenario, Seed(base + nth), &mut ());
-        // A planted bug may also violate an assertion of the protocol.
-        let Ok(outcome) = catch_unwind(AssertUnwindSafe(run)) else { return Some((nth + 1, "panic")) };
+        let seed = guide.choose_run(Seed(base + nth));
+        let scenario = scenario.with_forks(&seed);
+        let outcome =
+            run_guarded(registry::run, &scenario, seed.seed, &mut (), &Interrupt::default()).unwrap();
+        guide.add_run(&outcome);
         outcome.violation().map(|check| (nth + 1, check.name))
     })
 }
@@ -130,42 +135,59 @@ fn bugs_that_no_hunt_found_are_documented() {
 }
 
 fn median<T: Copy + PartialOrd>(values: &mut [T]) -> T {
-    values.sort_by(|a, b| a.partial_cmp(b).unwrap());
+    values.sort_by(|a, b| a.partial_cmp(b).unwrap_or(std::cmp::Ordering::Equal));
     values[values.len() / 2]
+}
+
+/// The processor time of this thread in seconds. Only Linux reports it.
+fn processor_seconds() -> f64 {
+    let text = fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
+    text.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).map_or(f64::NAN, |ns| ns / 1e9)
+}
+
+/// The results of all hunts for a bug, as cells of the table.
+struct Hunts {
+    /// `hunts`, `found`, `median_seeds` and `most_seeds`.
+    counts: String,
+    wall_seconds: f64,
+    cpu_seconds: f64,
+    caught_by: String,
+}
+
+fn hunt_repeatedly(scenario: &Scenario) -> Hunts {
+    let (mut seeds, mut walls, mut cpus, mut catchers) =
+        (Vec::new(), Vec::new(), Vec::new(), BTreeMap::new());
+    for nth in 0..HUNTS {
+        if nth == 2 && catchers.is_empty() {
+            break;
+        }
+        let (start, cpu_start) = (Instant::now(), processor_seconds());
+        let caught = hunt(scenario, FIRST_SEED + nth * SEED_STEP);
+        walls.push(start.elapsed().as_secs_f64());
+        cpus.push(processor_seconds() - cpu_start);
+        seeds.push(caught.map_or(u64::MAX, |(seeds, _)| seeds));
+        caught.into_iter().for_each(|(_, name)| *catchers.entry(name).or_insert(0) += 1);
+    }
+    let found: u64 = catchers.values().sum();
+    let [median_seeds, max_seeds] = [median(&mut seeds), *seeds.iter().max().unwrap()]
+        .map(|seeds| if seeds == u64::MAX { format!("over {MAX_SEEDS}") } else { seeds.to_string() });
+    let caught_by: Vec<String> = catchers.iter().map(|(name, times)| format!("{name} {times}")).collect();
+    Hunts {
+        counts: format!("{},{found},{median_seeds},{max_seeds}", seeds.len()),
+        wall_seconds: median(&mut walls),
+        cpu_seconds: median(&mut cpus),
+        caught_by: caught_by.join("; "),
+    }
 }
 
 /// Hunts `bug` and returns its row of the table.
 fn row(bug_hunt: &BugHunt, bug: &str) -> String {
-    let scenario = scenario_with_bug(&bug_hunt.scenario_name(bug), bug);
-    let (mut seeds, mut walls, mut catchers) = (Vec::new(), Vec::new(), BTreeMap::new());
-    let (mut hunts, mut planned_hunts) = (0, HUNTS);
-    let mut total_seeds = 0;
-    while hunts < planned_hunts && total_seeds < MAX_TOTAL_SEEDS {
-        let nth = hunts;
-        hunts += 1;
-        let start = Instant::now();
-        let caught = hunt(&scenario, nth * SEED_STEP);
-        walls.push(start.elapsed().as_secs_f64());
-        seeds.push(caught.map_or(u64::MAX, |(seeds, _)| seeds));
-        total_seeds += caught.map_or(MAX_SEEDS, |(seeds, _)| seeds);
-        if let Some((_, name)) = caught {
-            *catchers.entry(name).or_insert(0) += 1;
-        }
-        if nth == 0 {
-            planned_hunts = if caught.is_some() { HUNTS } else { 1 };
-        }
-    }
-    let found = seeds.iter().filter(|seeds| **seeds < u64::MAX).count();
-    let format_seeds =
-        |seeds: u64| if seeds == u64::MAX { format!("over {MAX_SEEDS}") } else { seeds.to_string() };
-    let caught_by: Vec<String> = catchers.iter().map(|(name, times)| format!("{name} {times}")).collect();
-    let (max_seeds, median_wall) = (format_seeds(*seeds.iter().max().unwrap()), median(&mut walls));
-    format!(
-        "{bug},{hunts},{found},{},{max_seeds},{median_wall:.2},{},{}\n",
-        format_seeds(median(&mut seeds)),
-        caught_by.join("; "),
-        bug_hunt.scenario_name(bug)
-    )
+    let name = bug_hunt.scenario_name(bug);
+    let scenario = scenario_with_bug(&name, bug);
+    let Hunts { counts, wall_seconds, cpu_seconds, caught_by } = hunt_repeatedly(&scenario);
+    let guided = hunt_repeatedly(&Scenario { records_states: true, ..scenario });
+    let guided = format!("{},{:.2}", guided.counts, guided.cpu_seconds);
+    format!("{bug},{counts},{wall_seconds:.2},{caught_by},{name},{cpu_seconds:.2},{guided}\n")
 }
 
 /// A row `sound`: failures in the first seeds of every hunt without a planted bug.
@@ -173,27 +195,32 @@ fn sound_row(name: &str) -> String {
     const SEEDS: u64 = 100;
     let sound = shipped::scenario(name, &[]);
     let start = Instant::now();
-    let fails = |seed: &u64| registry::run(&sound, Seed(*seed), &mut ()).violation().is_some();
+    let fails = |seed: &u64| registry::run(&sound, Seed(FIRST_SEED + seed), &mut ()).violation().is_some();
     let failed = (0..HUNTS).flat_map(|nth| nth * SEED_STEP..nth * SEED_STEP + SEEDS).filter(fails).count();
-    let wall = start.elapsed().as_secs_f64();
-    format!("sound,{HUNTS},{failed},over {SEEDS},over {SEEDS},{:.2},,{name}\n", wall / HUNTS as f64)
+    let wall = start.elapsed().as_secs_f64() / HUNTS as f64;
+    format!("sound,{HUNTS},{failed},over {SEEDS},over {SEEDS},{wall:.2},,{name},,,,,,\n")
 }
 
 fn hunt_all(bug_hunt: &BugHunt) {
-    let mut table =
-        "bug,hunts,found,median_seeds,most_seeds,median_wall_seconds,caught_by,scenario\n".to_owned();
-    let bugs = bug_hunt.bugs.iter().map(|bug| row(bug_hunt, bug.name));
+    let mut table = "bug,hunts,found,median_seeds,most_seeds,median_wall_seconds,caught_by,scenario,\
+        median_cpu_seconds,guided_hunts,guided_found,guided_median_seeds,guided_most_seeds,\
+        guided_median_cpu_seconds\n"
+        .to_owned();
+    let hunt_bug = |index: u64| row(bug_hunt, bug_hunt.bugs[index as usize].name);
+    let add_row = |_, row: String| {
+        print!("{row}");
+        table += &row;
+        Ok::<_, std::io::Error>(())
+    };
+    in_order(bug_hunt.bugs.len() as u64, count_available_threads(), hunt_bug, add_row).unwrap();
     let scenarios: BTreeSet<String> =
         bug_hunt.bugs.iter().map(|bug| bug_hunt.scenario_name(bug.name)).collect();
-    for line in bugs.chain(scenarios.iter().map(|name| sound_row(name))) {
-        print!("{line}");
-        table += &line;
-    }
+    table.extend(scenarios.iter().map(|name| sound_row(name)));
     fs::write(root().join(format!("results/reference/{}-bugs.csv", bug_hunt.protocol)), table).unwrap();
 }
 
 #[test]
-#[ignore = "takes about 15 minutes"]
+#[ignore = "takes about 30 minutes"]
 fn hunt_every_bug_of_raft() {
     hunt_all(&RAFT);
 }

@@ -3,6 +3,7 @@
 mod ballot;
 mod digest;
 mod fate;
+mod forks;
 mod ids;
 pub mod keys;
 mod latency;
@@ -17,6 +18,7 @@ pub use ballot::Ballot;
 pub use digest::{DIGEST_SCHEME, Digest};
 pub(crate) use fate::mix_bits;
 pub use fate::{HashRng, LinkRngSeed, NetworkRngSeed};
+pub use forks::{Fork, ForkedSeed};
 pub(crate) use ids::debug_as_number;
 pub use ids::{Address, ClientId, Damaged, DiskError, JournalId, LinkId, NodeId, Ticket};
 pub use latency::{Latency, LatencySamples};

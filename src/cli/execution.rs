@@ -7,7 +7,7 @@ use super::output::{format_replay_command, format_verdict};
 use super::replay::ReplayDifference;
 use super::results_folder::EarlierRun;
 use super::{CommandContext, ExitCode};
-use crate::base::{Seed, SimDuration, SimTime};
+use crate::base::{ForkedSeed, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::history::HistoryOperation;
 use crate::report::palette::{BAD, style_text};
@@ -32,11 +32,12 @@ impl FinishedRun {
     pub(super) fn run_seed(
         runner: RunFunction<'_>,
         scenario: &Scenario,
-        seed: Seed,
+        seed: &ForkedSeed,
         check_determinism: bool,
         interrupt: &Interrupt,
     ) -> Result<Self, Interrupted> {
         let watch = Stopwatch::start();
+        let (scenario, seed) = (&*scenario.with_forks(seed), seed.seed);
         let mut recorder = EventDigestRecorder::default();
         let (outcome, mismatch, trail) = match check_determinism {
             true => run_twice_and_record_digests(runner, scenario, seed, interrupt)?,
@@ -75,7 +76,8 @@ impl FinishedRun {
     pub(super) fn format_replay_command(&self, argument: &str, set: &[String], out: &Path) -> String {
         let violations = self.outcome.checks.iter().filter(|check| check.verdict == Verdict::Invalid);
         let first = violations.filter_map(|check| Some((check.at?, check.name))).min();
-        let mut text = format_replay_command(argument, set, self.outcome.seed, first.map(|(at, _)| at), out);
+        let mut text =
+            format_replay_command(argument, set, self.outcome.forked_seed(), first.map(|(at, _)| at), out);
         // The replay ends at the violation. After a liveness violation, it continues while clients wait.
         if let Some((at, _)) = first.filter(|(at, name)| *at < self.outcome.ended && *name != LIVENESS) {
             text += &format!(" --until {}", at.since(SimTime::ZERO) + SimDuration::from_ms(1));

@@ -96,7 +96,7 @@ fn merge_shards_of_sweep(
     let (set, out, check_determinism) = (header.set.clone(), args.out.clone(), header.check_determinism);
     let options = RunOptions { set, json: args.json, out, check_determinism, threads: None };
     let mut plan = SweepPlan::new(&options, vec![subject], header.seeds, args.require_coverage);
-    plan.has_several_scenarios = has_several_scenarios;
+    (plan.has_several_scenarios, plan.is_guided) = (has_several_scenarios, header.is_guided);
     let subject = &plan.scenarios[0];
     let current = ShardHeader::new(&plan, subject, header.shard, header.seeds);
     if header.find_different_header_field(&current).is_some() {

@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::run_options::parse_simulated_time;
 use super::{CommandContext, ExitCode, results_folder};
-use crate::base::{Seed, SimTime};
+use crate::base::SimTime;
 use crate::check::Verdict;
 use crate::report::palette::{FAINT, HEADING, is_invisible_control_character, style_text};
 use crate::scenario::ExpectedVerdict;
@@ -159,7 +159,7 @@ const REPLAY_BEFORE_VIOLATION: SimTime = SimTime::from_ns(100_000_000);
 pub(super) fn format_replay_command(
     scenario: &str,
     set: &[String],
-    seed: Seed,
+    seed: impl std::fmt::Display,
     violation: Option<SimTime>,
     out: &Path,
 ) -> String {
@@ -211,6 +211,7 @@ pub(super) fn quote_for_shell(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::Seed;
 
     #[test]
     fn character_split_across_writes_stays_intact() {

@@ -57,7 +57,8 @@ pub(super) fn add(path: &Path, record: &Record, scenario: &Scenario) -> Result<b
     let _lock = lock_folder(folder);
     let mut known = read(path)?;
     let settings = scenario.fingerprint().to_string();
-    let regression = RegressionSeed::new(record.seed, &record.failing_check, &record.digest, &settings);
+    let regression =
+        RegressionSeed::new(record.forked_seed(), &record.failing_check, &record.digest, &settings);
     let reason = record.reason.strip_prefix(&record.failing_check).unwrap_or(&record.reason);
     if !known.add(regression, reason.trim_start_matches(": ")) {
         return Ok(false);

@@ -12,7 +12,7 @@ use super::execution::{FinishedRun, format_trace_line};
 use super::results_folder::{self, EarlierRun};
 use super::run_options::parse_simulated_time;
 use super::{CommandContext, CommandError, ExitCode, Result, regressions, scenario_file};
-use crate::base::{Digest, NodeId, Seed, SimTime};
+use crate::base::{Digest, ForkedSeed, NodeId, SimTime};
 use crate::report::{FileBatch, FileError, PartialFileWriter};
 use crate::run::{TraceLine, Watcher};
 use crate::sweep::{EventDigestRecorder, RegressionSeed, Stopwatch, run_guarded};
@@ -26,9 +26,9 @@ pub(super) struct ReplayArguments {
     /// Override a value of the scenario, as in network.loss=0.05. Can be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Seed, decimal or hexadecimal [default: from the scenario]
+    /// Seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the scenario]
     #[arg(long, value_name = "N")]
-    seed: Option<Seed>,
+    seed: Option<ForkedSeed>,
     /// Print the result as one JSON object instead of the trace. The file trace.jsonl contains the whole trace
     #[arg(long)]
     pub(super) json: bool,
@@ -82,13 +82,14 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         return Err(CommandError::Input(format!("there is no node {node}: the last node is {last}")));
     }
     session.interrupt.listen_for_signals()?;
-    let seed = args.seed.unwrap_or(scenario.seed);
+    let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());
+    let scenario = scenario.with_forks(&seed);
     let folder = results_folder::prepare_results_folder(&args.out, &scenario, session);
     let folder = folder.join(seed.to_string());
     let earlier = results_folder::read_earlier_run(&folder, &scenario);
     let path = regressions::find_regressions_file(None, &args.scenario, &scenario);
     let known = path.as_deref().map(regressions::read).transpose()?.unwrap_or_default();
-    let regression = path.as_deref().zip(known.iter().find(|regression| regression.seed == seed));
+    let regression = path.as_deref().zip(known.iter().find(|regression| regression.forked_seed() == seed));
     let earlier_trail = fs::read(folder.join(results_folder::TRAIL));
     let mut tracer = TraceWriter {
         // The replay prints the trace even if `trace.jsonl` cannot be written.
@@ -103,7 +104,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         print_error: None,
     };
     let watch = Stopwatch::start();
-    let outcome = run_guarded(session.runner, &scenario, seed, &mut tracer, &session.interrupt);
+    let outcome = run_guarded(session.runner, &scenario, seed.seed, &mut tracer, &session.interrupt);
     tracer.write_to_trace_file(Write::flush);
     tracer.flush_similar_lines();
     let TraceWriter { file, bytes_left, recorder, line, print_error, .. } = tracer;

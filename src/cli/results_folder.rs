@@ -13,7 +13,7 @@ use super::CommandContext;
 use super::execution::FinishedRun;
 use super::run_options::{SeedRange, Shard};
 use super::sweep::SweepScenario;
-use crate::base::Seed;
+use crate::base::ForkedSeed;
 use crate::history::write_jsonl;
 use crate::report::{self, FileBatch, FileError, RunResults, lock_folder, write_operations};
 use crate::run::{create_scenario_for_seed, to_toml};
@@ -57,10 +57,10 @@ pub(super) fn prepare_results_folder(
     folder
 }
 
-pub(super) fn list_run_folders(folder: &Path) -> impl Iterator<Item = (Seed, PathBuf)> {
+pub(super) fn list_run_folders(folder: &Path) -> impl Iterator<Item = (ForkedSeed, PathBuf)> {
     fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok).filter_map(|entry| {
         let name = entry.file_name();
-        let seed = name.to_str()?.parse::<Seed>().ok().filter(|seed| *name == *seed.to_string())?;
+        let seed = name.to_str()?.parse::<ForkedSeed>().ok().filter(|seed| *name == *seed.to_string())?;
         Some((seed, entry.path()))
     })
 }
@@ -156,14 +156,17 @@ fn find_first_and_last_seed(summary: &Value) -> Option<[u64; 2]> {
 
 /// In `seeds`, the value `true` marks a seed that no longer fails. After a change of the scenario file, all
 /// earlier failures are outdated. Returns the number of removed folders, and the seeds of the remaining failures.
-pub(super) fn remove_old_failures(subject: &SweepScenario, seeds: &BTreeMap<u64, bool>) -> (u64, Vec<Seed>) {
+pub(super) fn remove_old_failures(
+    subject: &SweepScenario,
+    seeds: &BTreeMap<ForkedSeed, bool>,
+) -> (u64, Vec<ForkedSeed>) {
     let (mut removed, mut remaining, known) = (0, Vec::new(), subject.scenario.list_fingerprints());
     for (seed, run) in list_run_folders(&subject.folder) {
         let is_failure = |found: &EarlierRunResults| !found.expected.unwrap_or(found.verdict != "invalid");
         let Some(found) = read_json_file(&run.join(RESULTS)).filter(is_failure) else { continue };
         let has_same_options = found.set.unwrap_or_default() == subject.scenario.overrides;
         let has_changed = has_same_options && !known.contains(&found.settings);
-        if !has_changed && seeds.get(&seed.0) != Some(&true) {
+        if !has_changed && seeds.get(&seed) != Some(&true) {
             remaining.push(seed);
             continue;
         }
@@ -222,12 +225,19 @@ pub(super) fn write_run_files(
     run: &FinishedRun,
 ) -> Result<(), FileError> {
     let FinishedRun { outcome, operations, results, trail, .. } = run;
-    let results = RunResults { wall_seconds: None, deterministic: None, regression: None, ..results.clone() };
+    let results = RunResults {
+        wall_seconds: None,
+        deterministic: None,
+        regression: None,
+        new_states: None,
+        ..results.clone()
+    };
     draft.write(RESULTS, |file| writeln!(file, "{}", serde_json::to_string_pretty(&results)?))?;
     draft.write(HISTORY, |file| write_jsonl(&outcome.history, file))?;
     draft.write(OPERATIONS, |file| write_operations(&outcome.history, operations, file))?;
     if scenario.swarm.is_some() {
-        let text = to_toml(&create_scenario_for_seed(scenario, outcome.seed));
+        let text =
+            to_toml(&create_scenario_for_seed(&scenario.with_forks(&outcome.forked_seed()), outcome.seed));
         draft.write(SCENARIO, |file| file.write_all(text.as_bytes()))?;
     }
     draft.write(TRAIL, |file| file.write_all(trail))?;

@@ -6,7 +6,7 @@ use super::execution::FinishedRun;
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::{SweepPlan, SweepScenario, run_sweep};
 use super::{CommandContext, Result, results_folder, scenario_file};
-use crate::base::Seed;
+use crate::base::ForkedSeed;
 use crate::scenario::Scenario;
 
 /// Run a scenario, check the clients' histories and explain the result
@@ -15,9 +15,9 @@ pub(super) struct RunArguments {
     /// Scenario file, or the name of a shipped scenario such as raft/leader-partition
     #[arg(value_name = "SCENARIO")]
     scenario: String,
-    /// Seed, decimal or hexadecimal [default: from the scenario]
+    /// Seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the scenario]
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
-    seed: Option<Seed>,
+    seed: Option<ForkedSeed>,
     /// Run several seeds: A..B excludes B, A..=B includes it. To save failing seeds and run them again later,
     /// use `atropos sweep`
     #[arg(long, value_name = "A..B")]
@@ -41,9 +41,10 @@ pub(super) fn run_scenario(args: &RunArguments, session: &mut CommandContext) ->
 
 fn run_one_seed(args: &RunArguments, scenario: &Scenario, session: &mut CommandContext) -> Result<()> {
     let RunArguments { scenario: argument, seed, options, .. } = args;
-    let seed = seed.unwrap_or(scenario.seed);
+    let seed = seed.clone().unwrap_or_else(|| scenario.forked_seed());
+    let scenario = &*scenario.with_forks(&seed);
     let (runner, interrupt) = (session.runner, &session.interrupt);
-    let run = FinishedRun::run_seed(runner, scenario, seed, options.check_determinism, interrupt)?;
+    let run = FinishedRun::run_seed(runner, scenario, &seed, options.check_determinism, interrupt)?;
     session.exit_code = run.code;
     let folder = results_folder::prepare_results_folder(&options.out, scenario, session);
     let folder = folder.join(seed.to_string());

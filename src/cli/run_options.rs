@@ -9,6 +9,7 @@ use clap::Args;
 use super::results_folder;
 use crate::base::{Seed, SimTime};
 use crate::scenario::parse_duration;
+use crate::sweep::Guide;
 
 #[derive(Debug, Args)]
 pub(super) struct RunOptions {
@@ -47,9 +48,13 @@ impl SeedRange {
         Seed(self.first + index)
     }
 
-    /// The seeds of a shard depend only on the range and on K/N, so several machines can share a sweep.
-    pub(super) fn select_seeds_of_shard(self, Shard { index, of }: Shard) -> SeedRange {
-        let start = |index: u64| (u128::from(index) * u128::from(self.count) / u128::from(of)) as u64;
+    /// The seeds of a shard depend only on the range and on K/N, so several machines can share a sweep. A shard
+    /// of a guided sweep consists of whole batches.
+    pub(super) fn select_seeds_of_shard(self, Shard { index, of }: Shard, is_guided: bool) -> SeedRange {
+        let batch = if is_guided { Guide::BATCH } else { 1 };
+        let batches_before =
+            |index| u128::from(index) * u128::from(self.count.div_ceil(batch)) / u128::from(of);
+        let start = |index: u64| (batches_before(index) as u64).saturating_mul(batch).min(self.count);
         SeedRange { first: self.first + start(index), count: start(index + 1) - start(index) }
     }
 }
@@ -111,7 +116,7 @@ mod tests {
         fn shards_partition_the_seeds_evenly(count: u16, of: u8) -> bool {
             let (count, of) = (u64::from(count), u64::from(of).max(1));
             let all = SeedRange { first: 5, count };
-            let shards = (0..of).map(|index| all.select_seeds_of_shard(Shard { index, of }));
+            let shards = (0..of).map(|index| all.select_seeds_of_shard(Shard { index, of }, false));
             let sizes = shards.clone().map(|seeds| seeds.count);
             let even = sizes.clone().max().unwrap() - sizes.min().unwrap() <= 1;
             even && shards.flat_map(|seeds| seeds.first..seeds.first + seeds.count).eq(5..5 + count)
@@ -121,7 +126,7 @@ mod tests {
     #[test]
     fn last_shard_of_the_largest_sweep_does_not_overflow() {
         let all = SeedRange { first: 0, count: u64::MAX };
-        let last = all.select_seeds_of_shard(Shard { index: MAX_SHARDS - 1, of: MAX_SHARDS });
+        let last = all.select_seeds_of_shard(Shard { index: MAX_SHARDS - 1, of: MAX_SHARDS }, false);
         assert_eq!(last.first + last.count, u64::MAX);
     }
 

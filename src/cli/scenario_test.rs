@@ -8,9 +8,11 @@ use super::exit_code::{CommandError, ExitCode};
 use super::output::{quote_file_name, quote_for_shell};
 use super::sweep::{MIN_VALID, create_run_record};
 use super::{regressions, scenario_file};
-use crate::base::Seed;
+use crate::base::{ForkedSeed, Seed};
 use crate::registry::Registry;
-use crate::sweep::{Ending, EventCoverage, Interrupt, RunFunction, count_available_threads, in_order};
+use crate::sweep::{
+    Ending, EventCoverage, Interrupt, RegressionSeed, RunFunction, count_available_threads, in_order,
+};
 
 /// A test that runs a scenario with many seeds. [`Registry::test`] creates it.
 #[must_use = "`check` runs the seeds"]
@@ -77,14 +79,15 @@ impl ScenarioTest<'_> {
         let file = regressions::find_regressions_file(None, named, &scenario);
         let known = file.as_deref().map(regressions::read).transpose().map_err(describe)?.unwrap_or_default();
         let selected = read_seed_from_environment()?;
-        let seeds: Vec<Seed> = match selected {
+        let saved = known.iter().map(RegressionSeed::forked_seed);
+        let seeds: Vec<ForkedSeed> = match selected.clone() {
             Some(seed) => vec![seed],
-            None => known.iter().map(|known| known.seed).chain(seeds.clone().map(Seed)).collect(),
+            None => saved.chain(seeds.clone().map(|seed| Seed(seed).into())).collect(),
         };
 
         let runner: RunFunction<'_> = &|scenario, seed, watcher| registry.run(scenario, seed, watcher);
         let run_seed = |index: u64| {
-            FinishedRun::run_seed(runner, &scenario, seeds[index as usize], false, &Interrupt::default())
+            FinishedRun::run_seed(runner, &scenario, &seeds[index as usize], false, &Interrupt::default())
                 .expect("nothing interrupts the run")
         };
         let mut observations: Vec<_> = scenario.sometimes.iter().map(EventCoverage::new).collect();
@@ -92,10 +95,12 @@ impl ScenarioTest<'_> {
         let result = in_order(seeds.len() as u64, count_available_threads(), run_seed, |_, run| {
             if run.code == ExitCode::Unknown {
                 unknown += 1;
-                first_unknown.get_or_insert_with(|| (run.outcome.seed, run.format_summary_line()));
+                first_unknown.get_or_insert_with(|| (run.outcome.forked_seed(), run.format_summary_line()));
             }
             let events = observations.iter_mut().zip(&run.results.sometimes);
-            events.filter(|(_, event)| event.seen).for_each(|(count, _)| count.add(run.outcome.seed));
+            events
+                .filter(|(_, event)| event.seen)
+                .for_each(|(count, _)| count.add(run.outcome.forked_seed()));
             let record = create_run_record(&run);
             has_expected_violation |= record.ending == Ending::Wanted;
             if !record.ending.is_failure() {
@@ -122,7 +127,7 @@ impl ScenarioTest<'_> {
                 _ => Err(format!("{named}: no seed fails, but never observed: {}", missing.join(", "))),
             };
         };
-        let (seed, reason) = (run.outcome.seed, run.format_summary_line());
+        let (seed, reason) = (run.outcome.forked_seed(), run.format_summary_line());
         let why = match file {
             Some(file) => regressions::add(&file, &record, &scenario).err().map(describe),
             None => regressions::explain_missing_regressions_file(&scenario)
@@ -139,7 +144,7 @@ impl ScenarioTest<'_> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the variable selects a seed, and does not change its run")]
-fn read_seed_from_environment() -> Result<Option<Seed>, String> {
+fn read_seed_from_environment() -> Result<Option<ForkedSeed>, String> {
     let Ok(text) = std::env::var(SEED_VARIABLE) else { return Ok(None) };
     text.parse().map(Some).map_err(|why| format!("invalid seed in the variable {SEED_VARIABLE}: {why}"))
 }

@@ -4,7 +4,7 @@ use super::event::Event;
 use super::world::World;
 use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration};
 use crate::history::Value;
-use crate::process::{MAX_NAMED, Process, Quorum, count_hashed_bytes, format_node_list};
+use crate::process::{AbstractState, MAX_NAMED, Process, Quorum, count_hashed_bytes, format_node_list};
 
 impl<P: Process, C> World<P, C> {
     /// Checks that available, connected nodes form the necessary quorums. If the protocol declares no
@@ -56,6 +56,20 @@ impl<P: Process, C> World<P, C> {
             (service_time * inbox.map_or(0, |inbox| inbox.items.len() as u64), node)
         };
         self.list_available_nodes().into_iter().map(backlog).max()
+    }
+
+    /// Returns true if a `delay` fault still holds back a message.
+    pub(crate) fn has_delayed_messages(&self) -> bool {
+        self.core.now < self.core.latest_delayed_arrival
+    }
+
+    /// Returns `None` if the node is down.
+    pub(crate) fn abstract_state(&self, node: NodeId) -> Option<AbstractState> {
+        Some(self.process(node)?.abstract_state(self.core.read_node_clock(node)))
+    }
+
+    pub(crate) fn has_unsynced_writes(&self, node: NodeId) -> bool {
+        self.core.nodes[node.index()].flags.has_write_barrier
     }
 
     /// Returns an upper bound of the total size of all sent messages, in bytes.
@@ -175,10 +189,9 @@ impl<P: Process, C> World<P, C> {
     }
 
     pub(super) fn explain_node_unavailability(&self, node: NodeId) -> Option<&'static str> {
-        let inbox = self.core.nodes[node.index()].inbox.as_ref();
         match self.process(node) {
             None => Some("has crashed"),
-            Some(_) if inbox.is_some_and(|inbox| self.core.now < inbox.paused_until) => Some("is paused"),
+            Some(_) if self.core.nodes[node.index()].is_paused(self.core.now) => Some("is paused"),
             Some(process) => (!process.takes_part()).then_some("has stopped"),
         }
     }
@@ -254,7 +267,7 @@ impl<P: Process, C> World<P, C> {
         group
     }
 
-    fn are_nodes_connected(&self, node: NodeId, other: impl Into<Address> + Copy) -> bool {
+    pub(crate) fn are_nodes_connected(&self, node: NodeId, other: impl Into<Address> + Copy) -> bool {
         let partitions = &self.core.network.partitions;
         !partitions.blocks_link(LinkId::new(node, other)) && !partitions.blocks_link(LinkId::new(other, node))
     }

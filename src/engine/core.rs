@@ -8,7 +8,7 @@ use super::observer::{Happening, Observer};
 use super::queue::{EventQueue, Slab};
 use super::timers::Timers;
 use super::world::WorldConfig;
-use crate::base::{Digest, Draw, LinkId, NodeId, RandomStreamId, SimDuration, SimTime};
+use crate::base::{Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime};
 use crate::clocks::ClockConfig;
 use crate::faults::{DamagedDisks, FaultTrigger, MessageEffect};
 use crate::network::{Arrival, Delivery, Loss, Network, SentMessage};
@@ -40,6 +40,14 @@ pub(super) struct EngineState<P: Process> {
     pub(super) all_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
     pub(super) moment_faults: Vec<CriticalMomentFault>,
+    /// True if faults or an observer need critical moments.
+    pub(super) reports_moments: bool,
+    pub(super) latest_moment: CriticalMomentNodes,
+    /// The time at which a fault last began or ended.
+    pub(super) latest_fault: SimTime,
+    /// The latest arrival time of a message that a `delay` fault has affected.
+    pub(super) latest_delayed_arrival: SimTime,
+    pub(super) calm_share: Probability,
     /// Messages on stalled links, in the order of arrival.
     pub(super) stalled_messages: Vec<Event<P>>,
     pub(super) disk: DiskConfig,
@@ -59,6 +67,9 @@ pub(super) struct CriticalMomentFault {
 /// A fault at a critical moment can trigger itself. For example, a campaign at each vote causes more votes.
 /// Without a minimum interval between critical moments, the number of messages would grow exponentially.
 const MIN_MOMENT_INTERVAL: SimDuration = SimDuration::from_ms(1);
+
+/// A cluster usually needs at most this time to react to a fault, for example with an election.
+const CALM_AFTER: SimDuration = SimDuration::from_ms(300);
 
 impl CriticalMomentFault {
     fn new(trigger: FaultTrigger) -> Self {
@@ -94,6 +105,11 @@ impl<P: Process> EngineState<P> {
             all_links_open: false,
             message_faults: Vec::new(),
             moment_faults: world.triggers.iter().cloned().map(CriticalMomentFault::new).collect(),
+            reports_moments: !world.triggers.is_empty(),
+            latest_moment: CriticalMomentNodes { node: NodeId(0), peer: None },
+            latest_fault: SimTime::ZERO,
+            latest_delayed_arrival: SimTime::ZERO,
+            calm_share: Probability::ALWAYS,
             stalled_messages: Vec::new(),
             disk: world.disk.clone(),
             clock: world.clock,
@@ -127,7 +143,11 @@ impl<P: Process> EngineState<P> {
     #[cold]
     pub(super) fn schedule_faults_of_critical_moment(&mut self, moment: &str, nodes: CriticalMomentNodes) {
         let mut triggers = std::mem::take(&mut self.moment_faults);
-        for state in triggers.iter_mut().filter(|state| state.trigger.condition.moment == moment) {
+        self.latest_moment = nodes;
+        for state in &mut triggers {
+            if state.trigger.condition.moment != moment || self.now < state.trigger.condition.since {
+                continue;
+            }
             let is_repetition = state.is_repetition(self.now, nodes.node);
             let FaultTrigger { fault, condition } = &state.trigger;
             let mut draws = self.decisions.random_stream(RandomStreamId::Nemesis(*fault));
@@ -138,6 +158,22 @@ impl<P: Process> EngineState<P> {
             }
         }
         self.moment_faults = triggers;
+    }
+
+    #[inline]
+    pub(super) fn read_node_clock(&self, node: NodeId) -> SimTime {
+        self.nodes[node.index()]
+            .clock
+            .as_ref()
+            .map_or(self.now, |own| own.clock.calculate_clock_reading(self.now))
+    }
+
+    /// Returns true if all nodes run and are connected, and no fault has begun or ended recently.
+    pub(super) fn is_calm(&self) -> bool {
+        let is_running = |node: &NodeState<P>| node.is_up() && !node.is_paused(self.now);
+        self.now.since(self.latest_fault) >= CALM_AFTER
+            && self.all_links_open
+            && self.nodes.iter().all(is_running)
     }
 
     /// Call this function after each change of links, message faults or overridden random numbers.
@@ -204,6 +240,7 @@ impl<P: Process> EngineState<P> {
             Some(MessageEffect::Delay(by)) => {
                 self.counters.messages_delayed += 1;
                 delivery.message_arrivals_mut().for_each(|copy| copy.at += by);
+                self.latest_delayed_arrival = self.latest_delayed_arrival.max(delivery.first.at);
             }
             Some(MessageEffect::Duplicate) => {
                 self.counters.messages_repeated += u64::from(delivery.second.is_none());

@@ -5,7 +5,9 @@ use super::event::{CriticalMomentNodes, Event};
 use super::node::{DelayedOutput, NodeState};
 use super::observer::{Happening, Observer};
 use crate::base::keys::Moment;
-use crate::base::{ClientId, Draw, JournalId, LinkId, NodeId, RandomStreamId, SimDuration, SimTime, Ticket};
+use crate::base::{
+    ClientId, Draw, JournalId, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime, Ticket,
+};
 use crate::history;
 use crate::network::SentMessage;
 use crate::process::{ClientHost, ClientTimer, Process, ProcessHost, RequestId, SendTiming};
@@ -84,8 +86,7 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
 
 impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> {
     fn now(&self) -> SimTime {
-        let (now, state) = (self.core.now, &self.core.nodes[self.node.index()]);
-        state.clock.as_ref().map_or(now, |own| own.clock.calculate_clock_reading(now))
+        self.core.read_node_clock(self.node)
     }
 
     fn id(&self) -> NodeId {
@@ -148,7 +149,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
 
     #[inline]
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
-        if !self.core.moment_faults.is_empty() {
+        if self.core.reports_moments {
             let (node, name) = (self.node, moment.name);
             self.observer.on_happening(self.core.now, &Happening::Moment { node, peer, name });
             self.core.schedule_faults_of_critical_moment(name, CriticalMomentNodes { node, peer });
@@ -217,6 +218,13 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
 
     fn draw_random_workload_number(&mut self) -> u64 {
         self.core.decisions.random_stream(RandomStreamId::Workload(self.client)).next_u64()
+    }
+
+    #[inline]
+    fn skips_operation(&mut self) -> bool {
+        let (core, stream) = (&mut *self.core, RandomStreamId::Client(self.client));
+        let share = core.calm_share;
+        share != Probability::ALWAYS && core.is_calm() && !core.decisions.random_stream(stream).chance(share)
     }
 
     fn record(&mut self, event: history::Event) {

@@ -28,6 +28,7 @@ mod world;
 pub use counters::{COUNTERS, CounterSpec, Counters};
 pub use observer::{DiskFaultEffect, Happening, Observer};
 pub(crate) use queue::EventQueue;
+pub(crate) use world::NodeConfig;
 pub use world::{World, WorldConfig};
 
 #[allow(deprecated)]

@@ -53,6 +53,10 @@ impl<P: Process> NodeState<P> {
         !self.flags.is_down
     }
 
+    pub(super) fn is_paused(&self, now: SimTime) -> bool {
+        self.inbox.as_ref().is_some_and(|inbox| now < inbox.paused_until)
+    }
+
     /// Returns false if the node has crashed since the start of `incarnation`.
     pub(super) fn is_incarnation_running(&self, incarnation: u64) -> bool {
         self.is_up() && self.incarnation == incarnation

@@ -12,9 +12,10 @@ use super::node::{DelayedOutput, DiskWrites, InboxItem, NodeState};
 use super::observer::{Happening, Observer};
 use super::queue::Entry;
 use super::timers::PoppedTimer;
+use crate::base::keys::Moment;
 use crate::base::{
-    ClientId, Digest, Draw, JournalId, LinkId, NodeId, RandomStreamId, Seed, SimDuration, SimTime,
-    prefetch_memory,
+    ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId, Seed, SimDuration,
+    SimTime, prefetch_memory,
 };
 use crate::clocks::ClockConfig;
 use crate::faults::{Action, Fault, FaultTrigger, Healing};
@@ -71,10 +72,20 @@ const MIN_PENDING_FOR_PREFETCH: usize = 2_048;
 const PREFETCH_NODE_AHEAD: usize = 4;
 const PREFETCH_EVENT_AHEAD: usize = 12;
 
+/// The nodes in `nodes` use `config` if they start at the time `since` or later. An empty list selects all nodes.
+#[derive(Debug)]
+pub(crate) struct NodeConfig<C> {
+    pub(crate) nodes: Vec<NodeId>,
+    pub(crate) since: SimTime,
+    pub(crate) config: C,
+}
+
 /// Simulates a cluster and its clients. A clone continues with the same random draws.
 #[derive(Debug)]
 pub struct World<P: Process, C = NoClient> {
     pub(super) config: Arc<P::Config>,
+    /// The last matching entry replaces `config`.
+    pub(crate) node_configs: Arc<[NodeConfig<P::Config>]>,
     pub(super) core: EngineState<P>,
     pub(super) processes: Vec<Option<P>>,
     clients: Vec<C>,
@@ -86,6 +97,7 @@ impl<P: Process + Clone, C: Clone> Clone for World<P, C> {
     fn clone(&self) -> Self {
         World {
             config: Arc::clone(&self.config),
+            node_configs: Arc::clone(&self.node_configs),
             core: self.core.clone(),
             processes: self.processes.clone(),
             clients: self.clients.clone(),
@@ -119,6 +131,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         }
         World {
             config: Arc::new(protocol),
+            node_configs: Arc::new([]),
             core,
             processes: (0..world.nodes).map(|_| None).collect(),
             clients,
@@ -157,6 +170,30 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.core.update_link_fault_flags();
     }
 
+    /// Advances to the time of `fork`, and makes all later random choices with the seed of `fork`.
+    ///
+    /// # Panics
+    /// The function panics if the time has passed, or if an earlier event is pending.
+    #[track_caller]
+    pub fn fork<O: Observer<P>>(&mut self, fork: Fork, observer: &mut O) {
+        let is_next = self.core.now <= fork.at && self.next_due_time().is_none_or(|next| next >= fork.at);
+        assert!(is_next, "run the world until just before the fork at {}", fork.at);
+        self.core.now = fork.at;
+        self.core.decisions.change_seed(fork.seed);
+        let (nodes, name) = (self.core.latest_moment, Moment::FORK.name);
+        observer.on_happening(fork.at, &Happening::Moment { node: nodes.node, peer: nodes.peer, name });
+        self.core.schedule_faults_of_critical_moment(name, nodes);
+    }
+
+    /// Reports critical moments to observers, even if no fault needs them.
+    pub(crate) fn report_moments(&mut self) {
+        self.core.reports_moments = true;
+    }
+
+    pub(crate) fn set_calm_share(&mut self, share: Probability) {
+        self.core.calm_share = share;
+    }
+
     /// Sends an admin command to `node`.
     #[track_caller]
     pub fn send_command(&mut self, node: NodeId, command: P::Admin) {
@@ -173,7 +210,12 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     /// Executes the next event. Returns false if no event is pending.
     pub fn step<O: Observer<P>>(&mut self, observer: &mut O) -> bool {
-        self.execute_next_event_if_due(LAST_TIME, observer)
+        self.step_until(LAST_TIME, observer)
+    }
+
+    /// Unlike `execute_next_event_if_due`, this function is not always inlined.
+    pub(crate) fn step_until<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) -> bool {
+        self.execute_next_event_if_due(end.min(LAST_TIME), observer)
     }
 
     /// Executes the next event. Returns false if no event is due until `end`.
@@ -332,8 +374,12 @@ impl<P: Process, C> World<P, C> {
         state.flags.writes_need_sync = has_slow_syncs || has_disk_fault;
         state.incarnation += 1;
         observer.on_happening(self.core.now, &Happening::Started { node, incarnation });
+        let applies = |own: &&NodeConfig<_>| {
+            own.since <= self.core.now && (own.nodes.is_empty() || own.nodes.contains(&node))
+        };
+        let config = self.node_configs.iter().rfind(applies).map_or(&*self.config, |own| &own.config);
         let mut host = NodeOutputHandler { core: &mut self.core, observer, node };
-        self.processes[node.index()] = Some(P::start(&self.config, boot, &mut host));
+        self.processes[node.index()] = Some(P::start(config, boot, &mut host));
         self.flush_disk_writes(node, observer);
     }
 

@@ -234,7 +234,7 @@ mod tests {
             let value = match key.kind {
                 KeyKind::Target => SettingValue::Target(Target::All),
                 KeyKind::TargetPair => SettingValue::TargetPair([Target::Leader, Target::Random]),
-                KeyKind::NodeGroups => SettingValue::NodeGroups(vec![nodes, vec![NodeId(1)]]),
+                KeyKind::OverlappingNodeGroups => SettingValue::NodeGroups(vec![nodes, vec![NodeId(1)]]),
                 KeyKind::Nodes if ["chain", "mesh"].contains(&name) => {
                     SettingValue::Nodes((0..5).map(NodeId).collect())
                 }

@@ -1,9 +1,11 @@
 //! Faults that occur when a node reaches a critical moment of its protocol.
 
 use super::swarm::SettingsSampler;
-use super::{ANY_TIME_OR_DISTRIBUTION, Fault};
-use crate::base::keys::{Key, KeyKind, MomentCondition, ScenarioItem, SettingValue, Settings, Target, keys};
-use crate::base::{Latency, NodeId, Probability, SimDuration};
+use super::{ANY_TIME, ANY_TIME_OR_DISTRIBUTION, Fault};
+use crate::base::keys::{
+    AdminArguments, Key, KeyKind, Moment, MomentCondition, ScenarioItem, SettingValue, Settings, Target, keys,
+};
+use crate::base::{Latency, NodeId, Probability, SimDuration, SimTime};
 
 /// Injects a fault of the schedule at a critical moment.
 #[derive(Clone, PartialEq, Debug)]
@@ -24,6 +26,8 @@ impl FaultTrigger {
 pub const MOMENT_CONDITION: &[Key] = keys! {
     /// Name of the moment, such as "elected".
     moment = None, KeyKind::Name(ScenarioItem::Moment);
+    /// Moments before this time do not count.
+    since = None, ANY_TIME;
     /// With `nth = 2`, the fault occurs only when the cluster reaches the moment for the second time. By
     /// default, the fault occurs every time. If a node reaches the moment again within a millisecond, the
     /// moment does not count again.
@@ -50,42 +54,96 @@ const WEIGHTED_COMBINATIONS: &[(usize, &[&str])] = &[
     (1, &["delay"]),
     (1, &["drop"]),
     (1, &["stall_disk"]),
+    // A node with an outdated or conflicting log returns just when another node fails.
+    (1, &["heal", "partition"]),
+    (1, &["restart", "crash"]),
 ];
 
-const MAX_COMBINATIONS: u64 = 5;
+const MAX_COMBINATIONS: u64 = 8;
+const MAX_COMBINATIONS_AT_FORK: u64 = 2;
+const MAX_COMBINATIONS_AFTER_FORK: u64 = 3;
 
 pub(super) fn add_faults_at_critical_moments(draw: &mut SettingsSampler<'_>, can_use: impl Fn(&str) -> bool) {
-    let moments = &draw.swarm.moments;
-    // A cluster with a single node has no links that a partition can block.
-    let can_use = |kind: &str| can_use(kind) && (kind != "partition" || draw.swarm.nodes > 1);
-    let usable = WEIGHTED_COMBINATIONS.iter().filter(|(_, kinds)| kinds.iter().all(|kind| can_use(kind)));
-    let usable: Vec<&[&'static str]> = usable.flat_map(|&(weight, kinds)| vec![kinds; weight]).collect();
-    if moments.is_empty() || usable.is_empty() {
-        return;
-    }
-    for _ in 0..=draw.random_below(MAX_COMBINATIONS) {
-        let count = moments.len() as u64;
-        let moment = moments[draw.random_below(count).min(draw.random_below(count)) as usize];
-        let nth = (draw.random_below(4) == 0).then(|| draw.random_below(6) + 1);
-        let chance = if nth.is_some() { 1.0 } else { draw.sample_log_uniform(0.1, 1.0) };
-        let chance = Probability::new(chance).unwrap_or(Probability::ALWAYS);
-        for kind in usable[draw.random_below(usable.len() as u64) as usize] {
-            let after = match draw.random_below(3) {
-                0 => Latency::Exponential { min: SimDuration::ZERO, mean: draw.sample_duration(0.1, 200.0) },
-                _ => Latency::ZERO,
-            };
-            let condition = MomentCondition { nth, after, chance, ..MomentCondition::new(moment) };
-            draw.add_fault_table(kind).set_toml_key("when", SettingValue::Moment(condition));
-            set_random_fault_parameters(draw, kind);
+    let usable = list_usable_combinations(draw, can_use);
+    if !draw.swarm.moments.is_empty() && !usable.is_empty() {
+        for _ in 0..=draw.random_below(MAX_COMBINATIONS) {
+            let condition = choose_moment_condition(draw, SimTime::ZERO);
+            add_combination(draw, &usable, &condition);
         }
     }
 }
 
+/// Adds faults at the fork itself, and at later moments. The earlier faults of the run continue. Returns the
+/// time at which all faults should end.
+pub(super) fn add_faults_of_fork(
+    draw: &mut SettingsSampler<'_>,
+    at: SimTime,
+    can_use: impl Fn(&str) -> bool,
+) -> SimTime {
+    let usable = list_usable_combinations(draw, can_use);
+    let at_fork = MomentCondition { since: at, nth: Some(1), ..MomentCondition::new(Moment::FORK.name) };
+    if !usable.is_empty() {
+        for _ in 0..draw.random_below(MAX_COMBINATIONS_AT_FORK + 1) {
+            add_combination(draw, &usable, &at_fork);
+        }
+        let max_later = if draw.swarm.moments.is_empty() { 0 } else { MAX_COMBINATIONS_AFTER_FORK };
+        for _ in 0..draw.random_below(max_later + 1) {
+            let condition = choose_moment_condition(draw, at);
+            add_combination(draw, &usable, &condition);
+        }
+    }
+    at + draw.sample_duration(1_000.0, 4_000.0)
+}
+
+/// The list repeats each combination as often as its weight says.
+fn list_usable_combinations(
+    draw: &SettingsSampler<'_>,
+    can_use: impl Fn(&str) -> bool,
+) -> Vec<&'static [&'static str]> {
+    let can_use = |kind: &&str| match *kind {
+        // A cluster with a single node has no links that a partition can block.
+        "partition" | "heal" => can_use("partition") && draw.swarm.nodes > 1,
+        "restart" => can_use("crash"),
+        kind => can_use(kind),
+    };
+    let usable = WEIGHTED_COMBINATIONS.iter().filter(|(_, kinds)| kinds.iter().all(can_use));
+    usable.flat_map(|&(weight, kinds)| vec![kinds; weight]).collect()
+}
+
+fn choose_moment_condition(draw: &mut SettingsSampler<'_>, since: SimTime) -> MomentCondition {
+    let moments = &draw.swarm.moments;
+    let count = moments.len() as u64;
+    let moment = moments[draw.random_below(count).min(draw.random_below(count)) as usize];
+    // A forked run is short, so a later occurrence of the moment may never come.
+    let (nth_odds, max_nth) = if since == SimTime::ZERO { (4, 6) } else { (2, 2) };
+    let nth = (draw.random_below(nth_odds) == 0).then(|| draw.random_below(max_nth) + 1);
+    let chance = if nth.is_some() { 1.0 } else { draw.sample_log_uniform(0.1, 1.0) };
+    let chance = Probability::new(chance).unwrap_or(Probability::ALWAYS);
+    MomentCondition { nth, chance, since, ..MomentCondition::new(moment) }
+}
+
+fn add_combination(draw: &mut SettingsSampler<'_>, usable: &[&[&'static str]], when: &MomentCondition) {
+    for kind in usable[draw.random_below(usable.len() as u64) as usize] {
+        let after = match draw.random_below(3) {
+            0 => Latency::Exponential { min: SimDuration::ZERO, mean: draw.sample_duration(0.1, 200.0) },
+            _ => Latency::ZERO,
+        };
+        let condition = MomentCondition { after, ..when.clone() };
+        draw.add_fault_table(kind).set_toml_key("when", SettingValue::Moment(condition));
+        set_random_fault_parameters(draw, kind);
+    }
+}
+
 fn set_random_fault_parameters(draw: &mut SettingsSampler<'_>, kind: &str) {
-    let (target, other) = (choose_target_at_critical_moment(draw), choose_target_at_critical_moment(draw));
+    let target = choose_target_at_critical_moment(draw);
+    // A node has no link to itself.
+    let other = Some(choose_target_at_critical_moment(draw)).filter(|other| *other != target);
+    let other = other.unwrap_or(Target::Random);
     match kind {
         "crash" => draw.set_target("target", target).set_random_fault_duration(0.5, 3_000.0),
         "pause" | "stall_disk" => draw.set_target("target", target).set_random_fault_duration(10.0, 2_000.0),
+        "heal" => draw,
+        "restart" => draw.set_target("target", Target::All),
         "slow_link" => {
             let end = if draw.flip_coin() { "from" } else { "to" };
             draw.set_target(end, target).set_random_duration("by", 1.0, 1_000.0);
@@ -96,8 +154,13 @@ fn set_random_fault_parameters(draw: &mut SettingsSampler<'_>, kind: &str) {
         "drop" => draw.choose_affected_messages(target, other),
         "admin" => {
             let commands = draw.swarm.commands;
-            let command = commands[draw.random_below(commands.len() as u64) as usize].name;
-            draw.set_toml_key("command", SettingValue::Text(command.to_owned())).set_target("target", target)
+            let command = commands[draw.random_below(commands.len() as u64) as usize];
+            let mut text = command.name.to_owned();
+            // By itself, a leader would rarely choose a node that is behind or unreachable.
+            if matches!(command.nodes, AdminArguments::UpTo(_)) && draw.random_below(3) == 0 {
+                text += &format!(" {}", draw.random_below(u64::from(draw.swarm.nodes)));
+            }
+            draw.set_toml_key("command", SettingValue::Text(text)).set_target("target", target)
         }
         _ => draw.set_random_partition(target, other),
     };
@@ -133,8 +196,8 @@ impl SettingsSampler<'_> {
 
     fn set_random_partition(&mut self, target: Target, other: Target) -> &mut Self {
         self.set_random_fault_duration(20.0, 2_000.0);
-        match self.random_below(6) {
-            0 => self.set_target("isolate", target),
+        match self.random_below(8) {
+            0 | 6 | 7 => self.set_target("isolate", target),
             1 => self.set_target("one_way_from", target).set_target("one_way_to", other),
             2 => self.set_toml_key("between", SettingValue::TargetPair([target, other])),
             3 => self.set_toml_key("between", SettingValue::TargetPair([Target::Leader, Target::Random])),

@@ -6,11 +6,12 @@ use super::{Action, COMMON, FaultKind, OPTIONAL_FOR, require_single_key};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Target, keys};
 use crate::base::{NodeId, Probability};
 use crate::concat_slices;
+use crate::network::Shape;
 
 /// [`PartialPartition`](crate::network::PartialPartition) explains `Star`, `Ring`, `Chain` and `Mesh`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PartitionShape {
-    /// Blocks links between different groups. A node without a group keeps all its links.
+    /// Blocks the links between nodes that have no group in common. A node without a group keeps all its links.
     Groups(Vec<Vec<NodeId>>),
     /// Blocks messages from the first target to the second target.
     OneWay(Target, Target),
@@ -89,9 +90,9 @@ pub(super) const KINDS: &[FaultKind] = &[
 
 const PARTITION_KEYS: &[Key] = concat_slices![
     keys! {
-        /// Groups of nodes that can communicate only within their group. A node that belongs to no group
-        /// keeps all its links.
-        groups = None, KeyKind::NodeGroups;
+        /// Groups of nodes that can communicate only within their group. Groups can overlap: with
+        /// [[0, 1, 2], [2, 3, 4]], node 2 reaches all nodes. A node that belongs to no group keeps all its links.
+        groups = None, KeyKind::OverlappingNodeGroups;
         /// A group of nodes that the partition separates from all other nodes. If a place such as "region:eu-west-1" is
         /// isolated, its clients can reach only the nodes inside. All other clients can reach only the nodes
         /// outside.
@@ -183,6 +184,12 @@ pub(super) fn explain_ineffective_partition(shape: &PartitionShape, nodes: u32) 
         }
         PartitionShape::Between(one, other) if nodes == 1 || selects_no_link(Some(one), Some(other)) => {
             "this blocks no link"
+        }
+        PartitionShape::Groups(groups) if Shape::create_group_partition(groups).is_none() => {
+            return Some(KeyProblem::new(
+                "groups",
+                "this blocks no link: any two nodes have a group in common",
+            ));
         }
         PartitionShape::Bridge(target) if lacks_others(target) => "a bridge needs at least two other nodes",
         PartitionShape::Star(target) if lacks_others(target) => "a star needs at least two other nodes",

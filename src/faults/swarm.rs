@@ -8,9 +8,11 @@ use std::collections::BTreeSet;
 use super::{FaultKind, KINDS, clocks, disks, links, messages, moments, nodes};
 use crate::base::keys::{
     AdminCommand, KeyKind, REORDERED_MESSAGES, ScenarioItem, Section, SettingValue, Settings, Target,
-    Variation, settings,
+    Variation, VariedValue, settings,
 };
-use crate::base::{Draw, Latency, NodeId, Probability, RandomStream, RandomStreamId, Seed, SimDuration};
+use crate::base::{
+    Draw, Fork, Latency, NodeId, Probability, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
+};
 
 pub const SECTION: Section = Section {
     name: "swarm",
@@ -112,6 +114,8 @@ const SETTINGS: u32 = ENVIRONMENT + 1;
 const CLIENTS: u32 = 1 << 17;
 const OMITTED_GROUPS: u32 = CLIENTS + 1;
 const MOMENTS: u32 = 1 << 18;
+const FORK: u32 = MOMENTS + 1;
+const ADDED_FAULTS: u32 = MOMENTS + 2;
 
 pub fn list_random_fault_kinds() -> Vec<&'static FaultKind> {
     let mut seen = BTreeSet::new();
@@ -139,6 +143,8 @@ fn list_fault_groups() -> [Vec<&'static str>; 3] {
 struct SelectedFaultsAndSettings {
     /// Randomly selected kinds of fault, which may include kinds in `excluded`.
     kinds: Vec<&'static str>,
+    /// The kinds of fault that the seed has because of its settings.
+    added: Vec<&'static str>,
     excluded: Vec<&'static str>,
     /// Protocol settings that the seed changes, each with the index of the new value.
     settings: Vec<(&'static Variation, usize)>,
@@ -180,15 +186,29 @@ impl Swarm {
     }
 
     fn select_faults_and_settings(&self, seed: Seed) -> SelectedFaultsAndSettings {
+        let selection = self.select_with_added_faults(seed, Vec::new());
+        let mut added = Vec::new();
+        for (variation, value) in selection.settings.iter().filter(|_| self.selects_faults_at_moments(seed)) {
+            if let VariedValue::WithFaults(_, kinds) = variation.values[*value] {
+                added.extend(kinds);
+            }
+        }
+        let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(ADDED_FAULTS));
+        added.retain(|_| stream.below(2) == 0);
+        // The added faults can require other settings, so the selection starts again.
+        if added.is_empty() { selection } else { self.select_with_added_faults(seed, added) }
+    }
+
+    fn select_with_added_faults(&self, seed: Seed, added: Vec<&'static str>) -> SelectedFaultsAndSettings {
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
         let mut generators = self.list_usable_fault_generators();
-        generators.retain(|(_, generator)| stream(generator.stream).chance(self.chance));
+        generators.retain(|(kind, one)| added.contains(&kind.name) || stream(one.stream).chance(self.chance));
         let kinds: Vec<&str> = generators.iter().map(|(kind, _)| kind.name).collect();
         let (mut excluded, mut settings) = (Vec::new(), Vec::new());
         let mut group_stream = stream(OMITTED_GROUPS);
         for group in list_fault_groups() {
             if group_stream.below(3) == 0 && self.settings.kinds.is_none() {
-                excluded.extend(group);
+                excluded.extend(group.into_iter().filter(|kind| !added.contains(kind)));
             }
         }
         for (number, variation) in self.variations.iter().enumerate() {
@@ -203,7 +223,7 @@ impl Swarm {
                 excluded.extend(variation.unless);
             }
         }
-        SelectedFaultsAndSettings { kinds, excluded, settings }
+        SelectedFaultsAndSettings { kinds, added, excluded, settings }
     }
 
     /// The random values may conflict with the scenario.
@@ -224,7 +244,7 @@ impl Swarm {
         }
         for (kind, generator) in self.list_usable_fault_generators() {
             let mut sampler = SettingsSampler::new(stream(generator.stream), self, &mut drawn);
-            let is_selected = sampler.stream.chance(self.chance);
+            let is_selected = sampler.stream.chance(self.chance) || selection.added.contains(&kind.name);
             sampler.strength = sampler.sample_log_uniform(0.1, 1.0) * self.settings.strength;
             sampler.kind = kind.name;
             if is_selected && !selection.excluded.contains(&kind.name) {
@@ -234,12 +254,36 @@ impl Swarm {
         let mut sampler = SettingsSampler::new(stream(MOMENTS), self, &mut drawn);
         if sampler.stream.chance(self.settings.moment_chance) {
             moments::add_faults_at_critical_moments(&mut sampler, |kind| {
-                // Without the fault `admin`, the random settings of a seed may not support admin commands.
-                let is_selected = kind != nodes::ADMIN.name || selection.kinds.contains(&kind);
-                is_selected && self.kinds.contains(&kind) && !selection.excluded.contains(&kind)
+                self.can_add_fault(&selection, kind)
             });
         }
         drawn
+    }
+
+    fn can_add_fault(&self, selection: &SelectedFaultsAndSettings, kind: &str) -> bool {
+        // Without the fault `admin`, the random settings of a seed may not support admin commands.
+        let is_selected = kind != nodes::ADMIN.name || selection.kinds.contains(&kind);
+        is_selected && self.kinds.contains(&kind) && !selection.excluded.contains(&kind)
+    }
+
+    /// Adds the random faults of each fork before the time `healing`. The forks keep the settings of `seed`.
+    /// Returns the time at which the faults of the last fork should end.
+    pub(crate) fn add_faults_of_forks(
+        &self,
+        seed: Seed,
+        forks: &[Fork],
+        healing: SimTime,
+        baseline: &ScenarioSettings<'_>,
+        drawn: &mut GeneratedSettings,
+    ) -> Option<SimTime> {
+        forks.first()?;
+        let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
+        let add_faults = |fork: &Fork| {
+            let stream = RandomStream::new(fork.seed, RandomStreamId::Swarm(FORK));
+            let mut sampler = SettingsSampler::new(stream, self, drawn);
+            moments::add_faults_of_fork(&mut sampler, fork.at, |kind| self.can_add_fault(&selection, kind))
+        };
+        forks.iter().filter(|fork| fork.at < healing).map(add_faults).fold(None, |_, end| Some(end))
     }
 
     /// Leases are unsafe if clocks drift by more than `drift_bound`.
@@ -515,7 +559,7 @@ mod tests {
     use std::sync::LazyLock;
 
     use super::*;
-    use crate::base::keys::{AdminArguments, VariedValue};
+    use crate::base::keys::AdminArguments;
     use crate::faults::Fault;
 
     fn list_fault_names() -> Vec<&'static str> {

@@ -30,6 +30,8 @@ struct Partition {
 pub(crate) enum Shape {
     /// Blocks the links between groups. If `clients` is `None`, clients keep all links.
     Groups { nodes: Groups, clients: Option<Groups> },
+    /// Blocks the links between nodes without a common group. Each element contains one group.
+    OverlappingGroups(Vec<Groups>),
     /// Blocks the links from `from` to `to`, but not the opposite direction.
     OneWay { from: Groups, to: Groups },
     /// Blocks the links that are missing in `pattern`. `count` is the number of nodes in the pattern.
@@ -134,6 +136,15 @@ impl Partitions {
 
 impl Shape {
     pub(crate) fn create_group_partition(groups: &[Vec<NodeId>]) -> Option<Self> {
+        let mut members = groups.concat();
+        members.sort_unstable();
+        if members.windows(2).any(|pair| pair[0] == pair[1]) {
+            let shape = Shape::OverlappingGroups(groups.chunks(1).map(Groups::new).collect());
+            members.dedup();
+            let loses_link =
+                |from: &NodeId| members.iter().any(|to| shape.blocks_link(LinkId::new(*from, *to)));
+            return members.iter().any(loses_link).then_some(shape);
+        }
         let has_two_groups = groups.iter().filter(|group| !group.is_empty()).count() >= 2;
         has_two_groups.then(|| Shape::Groups { nodes: Groups::new(groups), clients: None })
     }
@@ -177,6 +188,13 @@ impl Shape {
                 group(from) != group(to) && group(from) != 0 && group(to) != 0
             }
             _ if !is_between_nodes || from == to => false,
+            Shape::OverlappingGroups(groups) => {
+                let members =
+                    groups.iter().map(|group| [from, to].map(|end| group.find_group_number(end) != 0));
+                let mut memberships = members.clone();
+                let [has_from, has_to] = [0, 1].map(|end| members.clone().any(|is_member| is_member[end]));
+                has_from && has_to && !memberships.any(|is_member| is_member == [true, true])
+            }
             Shape::OneWay { from: senders, to: receivers } => {
                 senders.find_group_number(from) != 0 && receivers.find_group_number(to) != 0
             }
@@ -212,6 +230,17 @@ impl Groups {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn overlapping_groups_block_links_without_a_common_group() {
+        let groups = [vec![0, 1, 2], vec![2, 3]].map(|group| group.into_iter().map(NodeId).collect());
+        let shape = Shape::create_group_partition(&groups).unwrap();
+        let links = (0..5).flat_map(|from| (0..5).map(move |to| (from, to)));
+        let blocked = links.filter(|(from, to)| shape.blocks_link(LinkId::new(NodeId(*from), NodeId(*to))));
+        assert_eq!(blocked.collect::<Vec<_>>(), [(0, 3), (1, 3), (3, 0), (3, 1)]);
+        assert!(!shape.blocks_link(LinkId::new(ClientId(0), NodeId(3))));
+        assert_eq!(Shape::create_group_partition(&[groups[0].clone(), vec![NodeId(1)]]), None);
+    }
 
     fn to_node_ids(ids: &[u32]) -> Vec<NodeId> {
         ids.iter().copied().map(NodeId).collect()

@@ -81,6 +81,10 @@ pub trait ClientHost<P: Process> {
     fn draw_random_workload_number(&mut self) -> u64;
     /// Appends an event to the history.
     fn record(&mut self, event: history::Event);
+    /// Returns true if the client should pause again instead of starting an operation (`clients.calm_share`).
+    fn skips_operation(&mut self) -> bool {
+        false
+    }
 }
 
 impl<P: Process> dyn ClientHost<P> + '_ {

@@ -47,6 +47,12 @@ impl RandomDraws {
         RandomDraws { seed, keys, burst_keys, streams: Default::default(), script: HashTable::new() }
     }
 
+    /// All later draws depend on `seed` instead of the earlier seed. Overrides stay in effect.
+    pub(crate) fn change_seed(&mut self, seed: Seed) {
+        let script = std::mem::take(&mut self.script);
+        *self = RandomDraws { script, ..RandomDraws::from_seed(seed) };
+    }
+
     pub(crate) fn override_random_draw(&mut self, name: RandomDrawId, word: u64) {
         self.script.insert(name, word);
     }

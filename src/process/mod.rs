@@ -8,6 +8,7 @@
 //! `max_down = "minority"` use `electorates` to leave a majority of the current members available. The check
 //! `liveness` uses `quorums` to decide whether operations can complete.
 
+mod abstract_state;
 mod client;
 mod context;
 mod decisions;
@@ -19,6 +20,7 @@ use std::convert::Infallible;
 use std::fmt::Debug;
 use std::hash::{Hash, Hasher};
 
+pub use abstract_state::AbstractState;
 pub use client::{Client, ClientContext, ClientHost, ClientTimer, NoClient, RequestId};
 pub use context::{Context, ProcessHost, Random, SendTiming};
 pub use decisions::RandomDrawId;
@@ -29,7 +31,7 @@ pub(crate) use roles::renumber_nodes_in_text;
 pub use roles::{Call, Either, FirstRoleClient, RoleConfig, TwoRoles};
 pub use scope::{OutputWrapper, ResponseDestination};
 
-use crate::base::{ClientId, NodeId};
+use crate::base::{ClientId, NodeId, SimTime};
 pub use crate::base::{Damaged, DiskError, JournalId, Ticket};
 #[allow(deprecated)]
 pub use crate::deprecated::Role;
@@ -114,6 +116,14 @@ pub trait Process: Sized {
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         let _ = keys;
         None
+    }
+
+    /// Describes the node for `atropos sweep --guided`. `now` is the time on the clock of the node. By default,
+    /// only leadership and its term count.
+    fn abstract_state(&self, now: SimTime) -> AbstractState {
+        let _ = now;
+        AbstractState::new((self.leads().is_some(), self.takes_part()))
+            .with_terms([self.leads().unwrap_or(0)])
     }
 
     /// Describes the event that this node waits for.

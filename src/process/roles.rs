@@ -9,8 +9,8 @@
 use std::convert::Infallible;
 
 use super::{
-    Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OutputWrapper, Payload, Process, Quorum,
-    RequestId, ResponseDestination,
+    AbstractState, Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OutputWrapper, Payload,
+    Process, Quorum, RequestId, ResponseDestination,
 };
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::{self, Value};
@@ -387,6 +387,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
         self.process.map_either(A::takes_part, B::takes_part)
     }
 
+    fn abstract_state(&self, now: SimTime) -> AbstractState {
+        self.process.map_either(|first| first.abstract_state(now), |second| second.abstract_state(now))
+    }
+
     fn electorates(&self) -> Vec<Vec<NodeId>> {
         match &self.process {
             Either::First(process) => process.electorates(),
@@ -497,6 +501,9 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Client
     }
     fn draw_random_workload_number(&mut self) -> u64 {
         self.0.draw_random_workload_number()
+    }
+    fn skips_operation(&mut self) -> bool {
+        self.0.skips_operation()
     }
     fn record(&mut self, event: history::Event) {
         self.0.record(event);

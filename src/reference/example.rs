@@ -81,9 +81,10 @@ impl Reference {
             (KeyKind::Quota, None) => "\"minority\"".to_owned(),
             (KeyKind::Node, None) => "0".to_owned(),
             (KeyKind::Nodes, None) => "[0, 1]".to_owned(),
-            (KeyKind::NodeGroups, None) => "[[0, 1], [2]]".to_owned(),
+            (KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups, None) => "[[0, 1], [2]]".to_owned(),
             (KeyKind::Target, None) => "\"leader\"".to_owned(),
             (KeyKind::TargetPair, None) => "[\"leader\", \"random\"]".to_owned(),
+            (KeyKind::ProtocolSettings, None) => "{}".to_owned(),
             (KeyKind::MomentCondition, None) => first(&self.list_valid_names(ScenarioItem::Moment)),
             (KeyKind::Moments(moments), None) => {
                 format!("[{}]", first(&moments.iter().map(|moment| moment.name).collect::<Vec<_>>()))
@@ -169,7 +170,8 @@ impl Reference {
                     "buffer" => "bandwidth",
                     "read_back" => "until",
                     "arrivals" | "in_flight" => "rate",
-                    "core" => "after",
+                    "core" | "stop_at_recovery" => "after",
+                    "nodes" | "since" => "set",
                     _ => "",
                 };
                 let required = entry.section.keys.iter().filter(|other| other.name == required);

@@ -155,7 +155,10 @@ impl Reference {
         if let KeyKind::Name(of) | KeyKind::Names(of) = kind {
             return Some(self.list_valid_names(of).join(", "));
         }
-        let selects_nodes = matches!(kind, KeyKind::Target | KeyKind::Nodes | KeyKind::NodeGroups);
+        let selects_nodes = matches!(
+            kind,
+            KeyKind::Target | KeyKind::Nodes | KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups
+        );
         let roles = if selects_nodes { self.list_node_roles() } else { Vec::new() };
         let roles: String = roles.iter().map(|role| format!(", role:{role}")).collect();
         kind.describe_range().map(|range| range + &roles)

@@ -22,6 +22,7 @@ use crate::scenario::{
     ExpectedEvent, OBSERVATIONS, PRESETS, Preset, ProtocolSpec, ScenarioSection, find_similar_name,
     list_protocol_checks, list_sections, list_valid_names_with_docs,
 };
+use crate::workload::SECTION as CLIENTS;
 
 #[derive(Clone, Debug)]
 pub struct Reference {
@@ -59,8 +60,8 @@ impl Reference {
     }
 
     fn list_keys_of_random_faults(&self) -> impl Iterator<Item = (&ScenarioSection, &'static Key)> {
-        // Some keys of `[swarm]` and `[liveness]` are probabilities, but do not describe a random fault.
-        let excluded = ["", SWARM.name, LIVENESS.name];
+        // Some keys of these sections are probabilities, but do not describe a random fault.
+        let excluded = ["", CLIENTS.name, SWARM.name, LIVENESS.name];
         let sections = self.sections.iter().filter(move |entry| {
             let name = entry.section.name;
             !excluded.contains(&name) && !name.contains('.') && self.protocol(name).is_none()

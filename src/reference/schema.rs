@@ -219,7 +219,7 @@ impl Reference {
             }
             KeyKind::Seed => json!({ "anyOf": [
                 integer(0, u64::MAX),
-                { "type": "string", "pattern": "^(0[xX]0*[0-9a-fA-F]{1,16}|0*[0-9]{1,20})$" },
+                { "type": "string", "pattern": r"^(0[xX]0*[0-9a-fA-F]{1,16}|0*[0-9]{1,20})(\+\w+@[^+]+)*$" },
             ] }),
             // In draft-07, editors ignore keywords beside `$ref`, but not beside `allOf`.
             KeyKind::Latency => json!({ "allOf": [{ "$ref": "#/definitions/latency" }] }),
@@ -232,6 +232,7 @@ impl Reference {
             KeyKind::TargetPair => json!({ "type": "array", "minItems": 2, "maxItems": 2, "items": {
                 "$ref": "#/definitions/target",
             } }),
+            KeyKind::ProtocolSettings => json!({ "type": "object" }),
             KeyKind::MomentCondition => {
                 let mut table = create_strict_table_schema(&self.create_key_schemas(MOMENT_CONDITION));
                 table["required"] = json!(["moment"]);
@@ -240,6 +241,9 @@ impl Reference {
             KeyKind::Moments(_) => self.create_value_schema(KeyKind::Names(ScenarioItem::Moment)),
             KeyKind::Node => integer(0, u64::from(MAX_NODES) - 1),
             KeyKind::Nodes => json!({ "allOf": [{ "$ref": "#/definitions/nodes" }] }),
+            KeyKind::OverlappingNodeGroups => {
+                json!({ "type": "array", "items": self.create_value_schema(KeyKind::Nodes), "minItems": 2 })
+            }
             KeyKind::NodeGroups => create_unique_list_schema(&self.create_value_schema(KeyKind::Nodes), 2),
         }
     }

@@ -32,6 +32,9 @@ pub struct RunResults {
     pub regression: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deterministic: Option<bool>,
+    /// In a guided sweep, the number of abstract states that no earlier run reached.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_states: Option<u64>,
     pub checks: Vec<Json>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_judged: Vec<Json>,
@@ -113,7 +116,7 @@ impl RunResults {
         RunResults {
             scenario: outcome.scenario.clone(),
             protocol: outcome.protocol.clone(),
-            seed: outcome.seed.to_string(),
+            seed: outcome.forked_seed().to_string(),
             set: scenario.overrides.clone(),
             settings: scenario.fingerprint().to_string(),
             verdict: outcome.verdict.to_string(),

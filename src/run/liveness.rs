@@ -149,6 +149,21 @@ impl LivenessChecker {
         }
     }
 
+    /// Returns true if every connected client got a response after the faults, and a write completed after `since`.
+    pub(super) fn has_served_all_clients(
+        &self,
+        since: SimTime,
+        is_connected: impl Fn(usize) -> bool,
+    ) -> bool {
+        let is_served = |(client, state): (usize, &ClientWaitState)| state.is_served || !is_connected(client);
+        // A workload may have no reads.
+        let reads = &self.groups[ReadWriteFilter::Reads as usize];
+        self.late.iter().all(Option::is_none)
+            && self.last_write.is_some_and(|at| at >= since)
+            && reads.wait.as_ref().is_none_or(|wait| wait.since >= since)
+            && self.clients.iter().enumerate().all(is_served)
+    }
+
     pub(super) fn is_active(&self, now: SimTime) -> bool {
         self.from.as_ref().is_ok_and(|from| now >= *from)
     }

@@ -5,6 +5,7 @@
 //! * [`unfold`] replaces swarm testing in a scenario with the random faults and settings of one seed.
 
 mod consistency;
+mod event_loop;
 mod fault_occurrences;
 mod limits;
 mod liveness;
@@ -12,6 +13,7 @@ mod outcome;
 mod panics;
 mod protocol;
 mod simulate;
+mod states;
 mod swarm;
 mod trace;
 
@@ -23,6 +25,7 @@ pub use outcome::{
 pub(crate) use panics::catch_panic;
 pub use protocol::{Protocol, ProtocolRunner};
 pub use simulate::Simulation;
+pub use states::ReachedState;
 pub use swarm::{create_scenario_for_seed, to_toml, unfold};
 pub use trace::{TraceLine, Watcher};
 

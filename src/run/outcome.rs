@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{FaultOccurrence, NodeFault};
+use super::{FaultOccurrence, NodeFault, ReachedState};
 use crate::base::keys::CheckSpec;
-use crate::base::{Digest, Seed, SimDuration, SimTime};
+use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
 use crate::check::{CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict};
 use crate::engine::Counters;
 use crate::history::{History, OutcomeCounts};
@@ -16,6 +16,7 @@ pub struct Outcome {
     pub scenario: String,
     pub protocol: String,
     pub seed: Seed,
+    pub forks: Vec<Fork>,
     /// The verdict is `invalid` if any check found a violation, even if other checks were inconclusive.
     pub verdict: Verdict,
     pub checks: Vec<CheckResult>,
@@ -39,9 +40,15 @@ pub struct Outcome {
     pub history: History,
     pub report: Report,
     pub measures: Measures,
+    /// The list is empty unless [`Scenario::records_states`] is true.
+    pub states: Vec<ReachedState>,
 }
 
 impl Outcome {
+    pub fn forked_seed(&self) -> ForkedSeed {
+        ForkedSeed::new(self.seed, &self.forks)
+    }
+
     /// The liveness check needs enough time and enough available nodes after the faults.
     pub fn was_liveness_checked(&self) -> bool {
         self.checks.iter().any(|check| check.name == LIVENESS && check.was_check_possible())

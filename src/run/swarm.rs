@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-use crate::base::Seed;
 use crate::base::keys::{KeyProblem, SettingValue, Settings};
+use crate::base::{ForkedSeed, Seed, SimTime};
 use crate::clocks::ClockConfig;
 use crate::faults::swarm::{GeneratedSettings, ScenarioSettings, Swarm};
 use crate::faults::{Fault, FaultTrigger};
@@ -41,19 +41,37 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
     let is_valid = |drawn: &GeneratedSettings| {
         apply_random_settings(scenario, drawn.clone()).is_ok_and(|one| one.find_setting_conflict().is_none())
     };
-    let drawn = swarm.generate_settings_without_conflicts(seed, &baseline, is_valid);
-    apply_random_settings(scenario, drawn)
-        .unwrap_or_else(|problem| panic!("a swarm drew an invalid `{}`: {}", problem.key, problem.message))
+    let mut drawn = swarm.generate_settings_without_conflicts(seed, &baseline, is_valid);
+    let healing = scenario.liveness.healing.map_or(SimTime::MAX, |healing| healing.at);
+    let faults_end =
+        swarm.add_faults_of_forks(seed, scenario.forks_of_seed(seed), healing, &baseline, &mut drawn);
+    let mut unfolded = apply_random_settings(scenario, drawn)
+        .unwrap_or_else(|problem| panic!("a swarm drew an invalid `{}`: {}", problem.key, problem.message));
+    if let Some(at) = faults_end {
+        end_faults_early(&mut unfolded, at);
+    }
+    unfolded
+}
+
+/// A forked run explores only the time shortly after its last fork.
+fn end_faults_early(scenario: &mut Scenario, at: SimTime) {
+    let Some(healing) = &mut scenario.liveness.healing else { return };
+    healing.at = healing.at.min(at);
+    for table in scenario.tables.iter_mut().filter(|table| table.header == "[liveness]") {
+        table.settings.insert_setting("after", SettingValue::Duration(healing.at.since(SimTime::ZERO)));
+        table.settings.insert_setting("stop_at_recovery", SettingValue::Bool(true));
+    }
 }
 
 /// Returns the scenario of a single run, with the seed and all random faults and settings.
 pub fn create_scenario_for_seed(scenario: &Scenario, seed: Seed) -> Scenario {
     let mut of_run = unfold(scenario, seed).into_owned();
-    if of_run.seed != seed {
-        of_run.seed = seed;
-        let top = of_run.tables.iter_mut().find(|table| table.header.is_empty());
-        top.into_iter().for_each(|top| top.settings.insert_setting("seed", SettingValue::Count(seed.0)));
+    let seed = ForkedSeed::new(seed, scenario.forks_of_seed(seed));
+    let top = of_run.tables.iter_mut().find(|table| table.header.is_empty());
+    if let Some(top) = top.filter(|top| top.settings.seed("seed").as_ref() != Some(&seed)) {
+        top.settings.insert_setting("seed", SettingValue::from(&seed));
     }
+    (of_run.seed, of_run.forks) = (seed.seed, seed.forks);
     of_run
 }
 

@@ -65,6 +65,11 @@ settings! {
         /// Probability that only a random majority of the nodes recovers when the faults end. The remaining
         /// nodes stay crashed, or cannot communicate with the recovered nodes. By default, all nodes recover.
         pub core: Option<Probability> = None;
+        /// If true, the run ends as soon as the cluster has recovered from the faults: every client got a
+        /// response, a write completed, and the replicas have caught up. The run also ends if too few nodes
+        /// are left to recover. Shorter runs test more seeds, but miss a cluster that stops again later.
+        /// The default is false.
+        pub stops_at_recovery as stop_at_recovery: bool = const { false };
     }
     pub fn from_settings(settings: &Settings) -> Self;
 }
@@ -195,6 +200,10 @@ fn explain_too_short_run(
     let LivenessSettings { within, after, core, .. } = *settings;
     if core.is_some() && after.is_none() {
         return Some(KeyProblem::new("core", "`core` needs `after`, the time at which faults are cleared"));
+    }
+    if settings.stops_at_recovery && after.is_none() {
+        let message = "`stop_at_recovery` needs `after`, the time at which faults are cleared";
+        return Some(KeyProblem::new("stop_at_recovery", message));
     }
     let needed = after.unwrap_or(until) + within.unwrap_or_default();
     if needed < duration || (after.is_none() && within.is_none()) {

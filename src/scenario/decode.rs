@@ -16,10 +16,10 @@ use super::sections::{MAX_NODES, list_sections};
 use super::sources::{ScenarioFiles, SourceFile};
 use super::{Diagnostic, FileOpener, OBSERVATIONS, ProtocolSpec, Reader, SectionSettings, sections};
 use crate::base::keys::{
-    CheckSpec, Key, KeyKind, KeyProblem, ReferencedFile, ScenarioItem, Section, SettingValue, Settings,
-    Target, format_duration_limit, parse_duration,
+    CheckSpec, Key, KeyKind, KeyProblem, Moment, ReferencedFile, ScenarioItem, Section, SettingValue,
+    Settings, Target, format_duration_limit, parse_duration,
 };
-use crate::base::{Digest, NodeId, Probability, Seed, SimDuration};
+use crate::base::{Digest, ForkedSeed, NodeId, Probability, Seed, SimDuration};
 use crate::check::{ConsistencyPromise, Measure};
 use crate::faults::list_schedulable_fault_kinds;
 use crate::faults::swarm::list_random_fault_kinds;
@@ -307,7 +307,7 @@ impl<'p> Decoder<'p> {
             }
             KeyKind::Name(of) => SettingValue::Text(self.decode_and_check_name(value, of)?),
             KeyKind::Names(of) => SettingValue::Texts(self.decode_name_list(value, of)?),
-            KeyKind::Seed => SettingValue::Count(self.decode_seed(value)?),
+            KeyKind::Seed => SettingValue::from(&self.decode_seed(value)?),
             KeyKind::Latency => SettingValue::Latency(self.decode_latency(value)?),
             KeyKind::DurationOrLatency { min, max } if value.get_ref().as_table().is_none() => {
                 SettingValue::Latency(self.decode_duration(value, min, max)?.into())
@@ -322,9 +322,12 @@ impl<'p> Decoder<'p> {
             KeyKind::Quota => SettingValue::Count(self.decode_node_count(value)?),
             KeyKind::Node => SettingValue::Nodes(vec![self.decode_node_id(value)?]),
             KeyKind::Nodes => SettingValue::Nodes(self.decode_node_list(value, &mut BTreeSet::new())?),
-            KeyKind::NodeGroups => SettingValue::NodeGroups(self.decode_node_groups(value)?),
+            KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups => {
+                SettingValue::NodeGroups(self.decode_node_groups(value, kind)?)
+            }
             KeyKind::Target => SettingValue::Target(self.decode_fault_target(value)?),
             KeyKind::TargetPair => SettingValue::TargetPair(self.decode_fault_target_pair(value)?),
+            KeyKind::ProtocolSettings => SettingValue::Table(self.decode_protocol_settings(value)?),
             KeyKind::MomentCondition => SettingValue::Moment(self.decode_critical_moment(value)?),
             KeyKind::Moments(_) => SettingValue::Texts(self.decode_name_list(value, ScenarioItem::Moment)?),
         })
@@ -393,11 +396,14 @@ impl<'p> Decoder<'p> {
         if is_valid(number) { Some(number) } else { self.report_unexpected_value(value, expected) }
     }
 
-    fn decode_seed(&mut self, value: &Value<'_>) -> Option<u64> {
+    fn decode_seed(&mut self, value: &Value<'_>) -> Option<ForkedSeed> {
         let expected = "a seed: a whole number from 0 to 18446744073709551615, or text such as \"0x2a\"";
         let seed = match value.get_ref() {
-            DeValue::Integer(integer) => integer_to_u64(integer),
-            DeValue::String(text) => text.parse::<Seed>().ok().map(|seed| seed.0),
+            DeValue::Integer(integer) => integer_to_u64(integer).map(|seed| Seed(seed).into()),
+            DeValue::String(text) => match text.parse() {
+                Err(why) if text.contains('@') => return self.report_invalid_value(value, why),
+                seed => seed.ok(),
+            },
             _ => return self.report_wrong_type(value, expected),
         };
         seed.or_else(|| self.report_unexpected_value(value, expected))
@@ -516,7 +522,7 @@ impl<'p> Decoder<'p> {
         }
     }
 
-    fn decode_node_groups(&mut self, value: &Value<'_>) -> Option<Vec<Vec<NodeId>>> {
+    fn decode_node_groups(&mut self, value: &Value<'_>, kind: KeyKind) -> Option<Vec<Vec<NodeId>>> {
         let expected = "at least two groups of nodes, such as [[0, 1], [2, 3, 4]]";
         let groups = match value.get_ref() {
             DeValue::Array(groups) if groups.len() >= 2 => groups,
@@ -524,7 +530,10 @@ impl<'p> Decoder<'p> {
             _ => return self.report_wrong_type(value, expected),
         };
         let mut seen = BTreeSet::new();
-        let groups = groups.iter().map(|group| self.decode_node_list(group, &mut seen));
+        let groups = groups.iter().map(|group| {
+            seen.retain(|_| kind != KeyKind::OverlappingNodeGroups);
+            self.decode_node_list(group, &mut seen)
+        });
         groups.collect::<Vec<_>>().into_iter().collect()
     }
 
@@ -605,7 +614,8 @@ pub(crate) fn list_valid_names_with_docs(
         ScenarioItem::Message => all.flat_map(|spec| spec.message_kinds).map(|kind| (*kind, "")).collect(),
         ScenarioItem::Command => all.flat_map(|spec| spec.admin_commands).map(|one| (one.name, "")).collect(),
         ScenarioItem::Moment => {
-            all.flat_map(ProtocolSpec::list_moments).map(|moment| (moment.name, moment.doc)).collect()
+            let moments = all.flat_map(ProtocolSpec::list_moments).chain([&Moment::FORK]);
+            moments.map(|moment| (moment.name, moment.doc)).collect()
         }
         ScenarioItem::Observation => OBSERVATIONS.iter().map(|seen| (seen.name, seen.doc)).collect(),
         ScenarioItem::Fault => list_schedulable_fault_kinds().map(|kind| (kind.name, kind.doc)).collect(),

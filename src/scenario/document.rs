@@ -9,8 +9,8 @@ use super::diagnostics::{find_name_within_two_edits, quote_input, suggest_valid_
 use super::protocol::list_tables_for_all_links;
 use super::topology::DecodedTopology;
 use super::{Diagnostic, Limits, Scenario, ScenarioSection, SettingsValidator, ValidationContext, sections};
-use crate::base::keys::{KeyProblem, SettingValue, Settings};
-use crate::base::{Seed, SimDuration};
+use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
+use crate::base::{ForkedSeed, SimDuration};
 use crate::clocks::{ClockConfig, SECTION as CLOCK};
 use crate::faults::KINDS;
 use crate::network::topology::SECTION as TOPOLOGY;
@@ -50,13 +50,9 @@ impl<'p> Decoder<'p> {
         if let Some(problem) = conflict {
             self.report_conflict(&problem, &[&[&clients_table, &network.table], &tables[..]].concat());
         }
-        self.add_section_settings("", self.top.settings.clone());
-        self.add_network_section_settings(&network, &placement);
         let rest = [(DISK, &disk_table), (CLOCK, &clock), (sections::NODE, &node), (CLIENTS, &clients_table)];
-        let own_section = self.protocol.map(|protocol| protocol.section).zip(own.as_ref());
-        for (section, table) in rest.into_iter().chain(own_section) {
-            self.add_section_settings(format!("[{}]", section.name), table.settings.clone());
-        }
+        self.add_settings_of_required_sections(&network, &placement, rest, own.as_ref());
+        let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref());
         let liveness = self.decode_liveness_section(own.as_ref(), &faults, swarm.is_some(), &network);
         let (promises, stops_at_violation, measures) =
@@ -66,11 +62,14 @@ impl<'p> Decoder<'p> {
         self.add_nonempty_section_settings("[limits]", &limits.settings);
         self.check_random_faults_are_tolerated(&network, &disk_table);
         self.require_bandwidth_for_buffer(&network);
+        let ForkedSeed { seed, forks } = self.top.settings.seed("seed")?;
         Some(Scenario {
             name,
             description: self.top.settings.text("description"),
             protocol: self.protocol?.name.to_owned(),
-            seed: Seed(self.top.settings.count("seed")?),
+            seed,
+            forks,
+            records_states: false,
             duration: duration?,
             nodes: nodes?,
             role_starts: self.roles.iter().filter_map(|(_, nodes)| nodes.first().copied()).collect(),
@@ -85,6 +84,7 @@ impl<'p> Decoder<'p> {
             swarm,
             liveness,
             protocol_settings: own?.settings,
+            node_settings,
             settings_check: SettingsValidator(self.protocol?.validate),
             limits: Limits::from_settings(&limits.settings, nodes?),
             promises,
@@ -160,7 +160,14 @@ impl<'p> Decoder<'p> {
         DecodedNetwork { config, table, links }
     }
 
-    fn add_network_section_settings(&mut self, network: &DecodedNetwork, placement: &DecodedTopology) {
+    fn add_settings_of_required_sections(
+        &mut self,
+        network: &DecodedNetwork,
+        placement: &DecodedTopology,
+        rest: [(Section, &DecodedTable); 4],
+        own: Option<&DecodedTable>,
+    ) {
+        self.add_section_settings("", self.top.settings.clone());
         self.add_section_settings("[network]", network.table.settings.clone());
         for link in &network.links {
             self.add_section_settings("[[network.link]]", link.settings.clone());
@@ -171,6 +178,11 @@ impl<'p> Decoder<'p> {
         self.add_nonempty_section_settings("[topology.roles]", &placement.roles.settings);
         for route in &placement.routes {
             self.add_section_settings("[[topology.route]]", route.settings.clone());
+        }
+        for (section, table) in
+            rest.into_iter().chain(self.protocol.map(|protocol| protocol.section).zip(own))
+        {
+            self.add_section_settings(format!("[{}]", section.name), table.settings.clone());
         }
     }
 

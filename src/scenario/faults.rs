@@ -133,7 +133,8 @@ impl Decoder<'_> {
         };
         let after = decoded.settings.latency("after").unwrap_or(Latency::ZERO);
         let chance = decoded.settings.probability("chance").unwrap_or(Probability::ALWAYS);
-        Some(MomentCondition { moment, nth: decoded.settings.count("nth"), after, chance })
+        let since = SimTime::ZERO + decoded.settings.duration("since").unwrap_or_default();
+        Some(MomentCondition { moment, nth: decoded.settings.count("nth"), after, chance, since })
     }
 
     fn reject_fault_after_run_end(&mut self, fault: &Fault, decoded: &DecodedTable) {
@@ -259,9 +260,10 @@ impl Decoder<'_> {
     }
 }
 
-/// Swarm testing may generate admin commands that have no effect.
+/// Swarm testing may generate admin commands that have no effect, at random intervals or at critical moments.
 fn is_random_admin_command(fault: &Fault) -> bool {
     let Action::Admin { command, .. } = &fault.action else { return false };
     let is_random = fault.when.every.as_ref().is_some_and(|every| !matches!(every, Latency::Constant(_)));
-    is_random && command.split_whitespace().count() == 1
+    let occurs_at_moment = fault.when.first.is_none() && fault.when.every.is_none();
+    occurs_at_moment || is_random && command.split_whitespace().count() == 1
 }

@@ -16,6 +16,7 @@ mod document;
 mod expectations;
 mod faults;
 mod latency;
+mod node_settings;
 mod overrides;
 mod presets;
 mod protocol;
@@ -28,6 +29,7 @@ mod syntax;
 mod tests;
 mod topology;
 
+use std::borrow::Cow;
 use std::hash::Hasher;
 
 pub use crate::base::keys::{DURATION_UNITS, parse_duration};
@@ -38,6 +40,7 @@ pub(crate) use decode::{is_name_protocol_specific, list_valid_names, list_valid_
 pub use diagnostics::{Diagnostic, Diagnostics, LocatedError, find_name_within_two_edits, find_similar_name};
 pub use expectations::{ExpectationSettings, ExpectedEvent, ExpectedVerdict, OBSERVATIONS, RequiredEvent};
 pub use latency::{MAX_LATENCY, MAX_LATENCY_SHAPE};
+pub use node_settings::NodeSettings;
 pub use presets::{PRESETS, Preset};
 pub use protocol::{
     LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, RoundTripTime, SettingsValidator, ValidationContext,
@@ -47,7 +50,7 @@ pub use sections::{Limits, ScenarioSection, SectionRepetition, list_sections};
 pub use syntax::convert_toml_to_json;
 
 use crate::base::keys::{Section, SettingValue, Settings};
-use crate::base::{Digest, NodeId, Seed, SimDuration, SimTime};
+use crate::base::{Digest, Fork, ForkedSeed, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Measure};
 use crate::clocks::ClockConfig;
 #[allow(deprecated)]
@@ -65,6 +68,10 @@ pub struct Scenario {
     pub description: Option<String>,
     pub protocol: String,
     pub seed: Seed,
+    /// The forks apply only to the run with the seed `seed`.
+    pub forks: Vec<Fork>,
+    /// If true, the outcome of a run lists the abstract states that the run reached.
+    pub records_states: bool,
     pub duration: SimDuration,
     pub nodes: u32,
     /// The first node id of each role, or an empty list if all nodes have the same role.
@@ -80,6 +87,7 @@ pub struct Scenario {
     pub swarm: Option<Swarm>,
     pub liveness: Liveness,
     pub protocol_settings: Settings,
+    pub node_settings: Vec<NodeSettings>,
     /// Validates protocol settings that swarm testing generates.
     pub settings_check: SettingsValidator,
     pub limits: Limits,
@@ -118,6 +126,22 @@ impl Scenario {
     /// Returns true if the scenario enables the planted bug `name`, such as `raft/amnesia`.
     pub fn has_bug(&self, name: &str) -> bool {
         self.bugs.iter().any(|bug| bug == name)
+    }
+
+    /// Returns a scenario in which the run with the seed `seed.seed` has the forks of `seed`.
+    pub fn with_forks(&self, seed: &ForkedSeed) -> Cow<'_, Scenario> {
+        if self.forks_of_seed(seed.seed) == seed.forks {
+            return Cow::Borrowed(self);
+        }
+        Cow::Owned(Scenario { seed: seed.seed, forks: seed.forks.clone(), ..self.clone() })
+    }
+
+    pub fn forks_of_seed(&self, seed: Seed) -> &[Fork] {
+        if seed == self.seed { &self.forks } else { &[] }
+    }
+
+    pub fn forked_seed(&self) -> ForkedSeed {
+        ForkedSeed::new(self.seed, &self.forks)
     }
 
     /// Returns the values of a section that occurs once, for example for [`CheckSettings::from_settings`].

@@ -87,18 +87,20 @@ timeout = "1s"
     },
     Preset {
         name: "hunt",
-        doc: "Random faults at critical moments of the protocol, such as the election of a leader, in addition to random faults of any strength. This preset finds rare bugs sooner than `hell`.",
+        doc: "Random faults at critical moments of the protocol, such as the election of a leader, in addition to random faults of any strength. Clients send few requests while the cluster is calm, and a run ends when the cluster has recovered. This preset finds rare bugs sooner than `hell`.",
         text: r#"
 duration = "20s"
 [swarm]
 chance = 0.3
-strength = 0.5
+strength = 1.0
 moments = 0.9
 [liveness]
 within = "6s"
 core = 0.5
+stop_at_recovery = true
 [clients]
 count = 6
+calm_share = 0.2
 think = { exponential = { min = "0s", mean = "60ms" } }
 timeout = "1s"
 "#,

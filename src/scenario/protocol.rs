@@ -209,8 +209,9 @@ impl Scenario {
             service_time: Some(self.service_time),
             ..ValidationContext::default()
         };
-        let problems = (self.settings_check.0)(&self.protocol_settings, &context);
-        let conflict = problems.into_iter().find(|problem| !problem.has_no_effect);
+        let mut problems =
+            self.list_protocol_settings().flat_map(|own| (self.settings_check.0)(&own, &context));
+        let conflict = problems.find(|problem| !problem.has_no_effect);
         conflict.or_else(|| context.find_client_setting_conflict(&self.clients))
     }
 

@@ -3,6 +3,7 @@
 use super::ProtocolSpec;
 pub use super::checks::{CHECK, LIVENESS};
 pub use super::expectations::{EXPECT, VERDICTS};
+pub use super::node_settings::NODE_SETTINGS;
 use super::presets::NAMES;
 use crate::base::SimDuration;
 use crate::base::keys::{KeyKind, ScenarioItem, Section, keys, settings};
@@ -28,7 +29,8 @@ pub const TOP: Section = Section {
         preset = None, KeyKind::Choice(&NAMES);
         /// Protocol that the nodes run. The settings of a protocol are in the section with its name.
         protocol = None, KeyKind::Name(ScenarioItem::Protocol);
-        /// Seed of the run. A seed on the command line overrides the key `seed`.
+        /// Seed of the run. A seed on the command line overrides the key `seed`. A seed from a guided sweep
+        /// can have forks: with "0x2a+0x77@1.5s", the seed changes from 0x2a to 0x77 after 1.5 s.
         seed = 0, KeyKind::Seed;
         /// Duration of the run in simulated time.
         duration = "60s", KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
@@ -145,7 +147,7 @@ pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
     all.extend([once(network::topology::SECTION), many(network::topology::ROUTE_SECTION)]);
     all.extend([once(storage::SECTION), once(clocks::SECTION), once(NODE), once(workload::SECTION)]);
     all.extend(protocols.iter().map(|protocol| once(protocol.section)));
-    all.extend([many(faults::SECTION), once(SWARM), once(LIVENESS), once(CHECK)]);
+    all.extend([many(NODE_SETTINGS), many(faults::SECTION), once(SWARM), once(LIVENESS), once(CHECK)]);
     all.push(ScenarioSection { section: EXPECT, repeats: SectionRepetition::Maybe });
     all.extend([once(COMPARE), many(CONTESTANT), once(LIMITS)]);
     all

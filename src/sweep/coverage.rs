@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::base::Seed;
+use crate::base::ForkedSeed;
 use crate::check::Verdict;
 use crate::faults::swarm::list_random_fault_kinds;
 use crate::faults::{FaultKind, list_schedulable_fault_kinds};
@@ -47,7 +47,7 @@ fn has_nonzero_fault_probability(kind: &FaultKind, scenario: &Scenario) -> bool 
 pub struct EventCoverage {
     pub sometimes: RequiredEvent,
     pub runs: u64,
-    pub first: Option<Seed>,
+    pub first: Option<ForkedSeed>,
 }
 
 impl EventCoverage {
@@ -55,9 +55,9 @@ impl EventCoverage {
         EventCoverage { sometimes: sometimes.clone(), runs: 0, first: None }
     }
 
-    pub fn add(&mut self, seed: Seed) {
+    pub fn add(&mut self, seed: impl Into<ForkedSeed>) {
         self.runs += 1;
-        self.first.get_or_insert(seed);
+        self.first.get_or_insert_with(|| seed.into());
     }
 }
 
@@ -79,6 +79,7 @@ pub fn is_expected_violation(observations: &[RequiredEventResult]) -> bool {
 mod tests {
     use super::super::tests::read_test_scenario;
     use super::*;
+    use crate::base::Seed;
 
     #[test]
     fn coverage_includes_counters_of_scheduled_and_random_faults() {
@@ -93,10 +94,10 @@ mod tests {
     fn coverage_keeps_first_seed_of_each_event() {
         let mut count =
             EventCoverage::new(&RequiredEvent { sight: "crashes".to_owned(), check: None, target: None });
-        assert_eq!((count.to_string().as_str(), count.runs, count.first), ("`crashes`", 0, None));
+        assert_eq!((count.to_string().as_str(), count.runs, &count.first), ("`crashes`", 0, &None));
         count.add(Seed(2));
         count.add(Seed(3));
-        assert_eq!((count.runs, count.first), (2, Some(Seed(2))));
+        assert_eq!((count.runs, count.first), (2, Some(Seed(2).into())));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::base::{DIGEST_SCHEME, Seed};
+use crate::base::{DIGEST_SCHEME, Fork, ForkedSeed, Seed};
 
 const MAX_SEEDS: usize = 5;
 const MAX_SHAPE: usize = 110;
@@ -17,12 +17,12 @@ pub struct FailureKinds(Vec<FailureKind>);
 pub struct FailureKind {
     pub shape: String,
     pub count: u64,
-    pub seeds: Vec<Seed>,
+    pub seeds: Vec<ForkedSeed>,
 }
 
 impl FailureKinds {
     /// Adds a failure, and returns the number of failures of this kind.
-    pub fn add(&mut self, seed: Seed, reason: &str) -> u64 {
+    pub fn add(&mut self, seed: impl Into<ForkedSeed>, reason: &str) -> u64 {
         let shape = remove_details_from_reason(reason);
         let place = self.0.iter().position(|kind| kind.shape == shape).unwrap_or_else(|| {
             self.0.push(FailureKind { shape, count: 0, seeds: Vec::new() });
@@ -31,7 +31,7 @@ impl FailureKinds {
         let kind = &mut self.0[place];
         kind.count += 1;
         if kind.seeds.len() < MAX_SEEDS {
-            kind.seeds.push(seed);
+            kind.seeds.push(seed.into());
         }
         kind.count
     }
@@ -78,13 +78,14 @@ const UNKNOWN_FIELD: &str = "-";
 pub struct RegressionsFile {
     head: String,
     /// Maps each seed to its line, with the comments above the line.
-    lines: BTreeMap<u64, (RegressionSeed, String)>,
+    lines: BTreeMap<ForkedSeed, (RegressionSeed, String)>,
     tail: String,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RegressionSeed {
     pub seed: Seed,
+    pub forks: Vec<Fork>,
     pub check: String,
     pub digest: String,
     /// The fingerprint shows whether the settings of the scenario have changed.
@@ -93,10 +94,22 @@ pub struct RegressionSeed {
 }
 
 impl RegressionSeed {
-    pub fn new(seed: Seed, check: &str, digest: &str, settings: &str) -> Self {
+    pub fn new(seed: impl Into<ForkedSeed>, check: &str, digest: &str, settings: &str) -> Self {
         let word = |text: &str| if text.is_empty() { UNKNOWN_FIELD.to_owned() } else { text.to_owned() };
         let version = format!("{}/{DIGEST_SCHEME}", env!("CARGO_PKG_VERSION"));
-        RegressionSeed { seed, check: word(check), digest: word(digest), settings: word(settings), version }
+        let ForkedSeed { seed, forks } = seed.into();
+        RegressionSeed {
+            seed,
+            forks,
+            check: word(check),
+            digest: word(digest),
+            settings: word(settings),
+            version,
+        }
+    }
+
+    pub fn forked_seed(&self) -> ForkedSeed {
+        ForkedSeed::new(self.seed, &self.forks)
     }
 
     pub fn has_same_digest(&self, digest: &str) -> bool {
@@ -109,12 +122,12 @@ impl RegressionSeed {
         // A line such as `900,000` or `1;2` is rejected, because only its first number would be read.
         let is_next_number = words.peek().is_some_and(|next| next.parse::<Seed>().is_ok());
         let seed = if is_next_number && text.contains(SEPARATORS) { text.trim() } else { first };
-        let seed = seed.parse::<Seed>()?;
+        let ForkedSeed { seed, forks } = seed.parse()?;
         let mut word = || words.next().unwrap_or(UNKNOWN_FIELD).to_owned();
         let (check, digest, settings, version) = (word(), word(), word(), word());
         match words.next() {
             Some(word) => Err(format!("`{word}` is an unexpected field; a comment begins with `#`")),
-            None => Ok(RegressionSeed { seed, check, digest, settings, version }),
+            None => Ok(RegressionSeed { seed, forks, check, digest, settings, version }),
         }
     }
 }
@@ -128,7 +141,7 @@ fn split_line_into_fields(text: &str) -> impl Iterator<Item = &str> {
 
 impl fmt::Display for RegressionSeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let RegressionSeed { seed, check, digest, settings, version } = self;
+        let (seed, RegressionSeed { check, digest, settings, version, .. }) = (self.forked_seed(), self);
         write!(f, "{seed}  {check}  {digest}  {settings}  {version}")
     }
 }
@@ -154,14 +167,14 @@ impl RegressionsFile {
             if regressions.lines.is_empty() {
                 regressions.head = std::mem::take(&mut comments);
             }
-            regressions.lines.entry(found.seed.0).or_insert((found, comments + text));
+            regressions.lines.entry(found.forked_seed()).or_insert((found, comments + text));
         }
         Ok(regressions)
     }
 
     pub fn add(&mut self, regression: RegressionSeed, reason: &str) -> bool {
         let (known, text) = (self.lines.len(), format!("{regression}  # {reason}"));
-        self.lines.entry(regression.seed.0).or_insert((regression, text));
+        self.lines.entry(regression.forked_seed()).or_insert((regression, text));
         self.lines.len() > known
     }
 

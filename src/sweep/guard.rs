@@ -61,6 +61,7 @@ pub fn run_guarded(
         scenario: scenario.name.clone(),
         protocol: scenario.protocol.clone(),
         seed,
+        forks: scenario.forks_of_seed(seed).to_vec(),
         verdict: Verdict::Invalid,
         checks: vec![CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at }],
         digest,

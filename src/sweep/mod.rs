@@ -3,6 +3,7 @@
 //! * [`in_order`] runs tasks on all cores, and delivers the results in order.
 //! * [`run_guarded`] runs a scenario with one seed. If the protocol panics, the verdict is `invalid`.
 //! * [`run_twice`] finds the first event in which two runs of a seed differ.
+//! * [`Guide`] chooses the runs of a guided sweep.
 //! * [`Record`] is the row of a run in the table of a sweep. Sweep reports use only the data in records.
 //! * [`RegressionsFile`] lists seeds that failed in an earlier sweep.
 
@@ -11,6 +12,7 @@ mod coverage;
 mod determinism;
 mod failures;
 mod guard;
+mod guide;
 mod interrupt;
 mod memory;
 mod pool;
@@ -25,8 +27,10 @@ pub(crate) use determinism::run_twice_and_record_digests;
 pub use determinism::{EventDigestRecorder, RunDifference, run_twice};
 pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
 pub use guard::{has_panicked, run_guarded};
+pub use guide::{Guide, StateCoverage};
 pub use interrupt::{INTERRUPTED_CODE, Interrupt, Interrupted};
 pub(crate) use memory::read_peak_memory;
+pub(crate) use pool::{MAX_UNDELIVERED, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};
 pub use statistics::{ElectionStatistics, MeasurementStatistics, Statistics, ValueHistogram};

@@ -10,7 +10,8 @@ use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread::{self, Builder, available_parallelism};
 use std::time::Instant;
 
-const MAX_UNDELIVERED: usize = 32;
+/// The maximum number of undelivered results for each thread.
+pub(crate) const MAX_UNDELIVERED: usize = 32;
 const STACK_BYTES: usize = 8 << 20;
 
 pub fn count_available_threads() -> usize {
@@ -21,6 +22,17 @@ pub fn count_available_threads() -> usize {
 pub fn in_order<T: Send, E: From<io::Error>>(
     count: u64,
     threads: usize,
+    work: impl Fn(u64) -> T + Sync,
+    deliver: impl FnMut(u64, T) -> Result<(), E>,
+) -> Result<(), E> {
+    in_order_with_window(count, threads, MAX_UNDELIVERED * threads.max(1), work, deliver)
+}
+
+/// Like [`in_order`], but task `i` starts only after `deliver` has received the result of task `i - window`.
+pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
+    count: u64,
+    threads: usize,
+    window: usize,
     work: impl Fn(u64) -> T + Sync,
     mut deliver: impl FnMut(u64, T) -> Result<(), E>,
 ) -> Result<(), E> {
@@ -57,7 +69,7 @@ pub fn in_order<T: Send, E: From<io::Error>>(
                 add_index.send(index).expect("the receiver outlives the scope");
             }
         };
-        add_indices(MAX_UNDELIVERED * threads);
+        add_indices(window);
         let mut finished = BTreeMap::new();
         for index in 0..count {
             let result = loop {
@@ -66,8 +78,8 @@ pub fn in_order<T: Send, E: From<io::Error>>(
                     None => finished.extend(results.recv()),
                 }
             };
-            add_indices(1);
             deliver(index, result.unwrap_or_else(|panic| resume_unwind(panic)))?;
+            add_indices(1);
         }
         Ok(())
     })

@@ -2,7 +2,7 @@
 //! same report as a single sweep.
 
 use crate::base::keys::choices;
-use crate::base::{NodeId, Seed, SimDuration, SimTime};
+use crate::base::{Fork, ForkedSeed, NodeId, Seed, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::engine::{COUNTERS, Counters};
 use crate::history::OutcomeCounts;
@@ -21,6 +21,7 @@ const LAST_COLUMNS: [&str; 4] = ["end_ns", "seen", "ending", "reason"];
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Record {
     pub seed: Seed,
+    pub forks: Vec<Fork>,
     pub verdict: Verdict,
     pub failing_check: String,
     pub digest: String,
@@ -62,6 +63,7 @@ impl Record {
     pub fn new(outcome: &Outcome, results: &RunResults, ending: Ending, reason: &str) -> Self {
         Record {
             seed: outcome.seed,
+            forks: outcome.forks.clone(),
             verdict: outcome.verdict,
             failing_check: outcome.violation().map_or(String::new(), |check| check.name.to_owned()),
             digest: results.digest.clone(),
@@ -77,6 +79,10 @@ impl Record {
             reason: reason.replace(['\n', '\r'], " "),
             measures: collect_measured_values(&outcome.measures),
         }
+    }
+
+    pub fn forked_seed(&self) -> ForkedSeed {
+        ForkedSeed::new(self.seed, &self.forks)
     }
 
     pub fn has_panicked(&self) -> bool {
@@ -96,7 +102,7 @@ impl Record {
     }
 
     pub fn row(&self) -> String {
-        let Record { seed, verdict, failing_check, digest, .. } = self;
+        let (seed, Record { verdict, failing_check, digest, .. }) = (self.forked_seed(), self);
         let OutcomeCounts { ok, fail, info } = self.operations;
         let numbers = [self.counters.events, ok, fail, info, self.leader_terms, self.liveness_demanded];
         let counters = self.protocol_events.list_counters().into_iter().chain(self.counters.iter());
@@ -116,7 +122,7 @@ impl Record {
         let (row, measures) = split_measured_values_from_row(row)?;
         let columns = FIRST_COLUMNS.split(',').count() + counts + ELECTION_COLUMNS.len() + LAST_COLUMNS.len();
         let mut fields = row.splitn(columns, ',');
-        let seed = fields.next()?.parse().ok()?;
+        let ForkedSeed { seed, forks } = fields.next()?.parse().ok()?;
         let verdict = Verdict::from_name(fields.next()?)?;
         let (failing_check, digest) = (fields.next()?.to_owned(), fields.next()?.to_owned());
         let mut number = || fields.next()?.parse().ok();
@@ -129,6 +135,7 @@ impl Record {
         // Rust evaluates struct fields in source order, which must match the order of the columns.
         Some(Record {
             seed,
+            forks,
             verdict,
             failing_check,
             digest,
@@ -226,6 +233,9 @@ mod tests {
         counters.events = next();
         Record {
             seed: Seed(next()),
+            forks: Vec::from_iter(
+                numbers.get(1).map(|seed| Fork { at: SimTime::from_ns(7), seed: Seed(*seed) }),
+            ),
             verdict: Verdict::Invalid,
             failing_check: "election-safety".to_owned(),
             digest: "0123456789abcdef".to_owned(),

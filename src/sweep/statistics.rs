@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use super::FaultCoverage;
-use crate::base::{Seed, SimDuration};
+use crate::base::{ForkedSeed, SimDuration};
 use crate::check::{Measure, Verdict};
 use crate::engine::COUNTERS;
 use crate::monitor::{Election, ProtocolEvents};
@@ -125,7 +125,7 @@ impl Statistics {
         &self,
         mismatches: u64,
         expected: Option<Result<(), &str>>,
-        first: Option<Seed>,
+        first: Option<&ForkedSeed>,
     ) -> String {
         // If the scenario expects violations, the unexpected result is a run without a violation.
         let is_unmet = matches!(expected, Some(Err(_)));
@@ -432,7 +432,8 @@ mod tests {
 
     #[test]
     fn sweep_summary_has_the_number_of_seeds() {
-        let first = Some(Seed(0x1e));
+        let seed = "0x1e".parse().unwrap();
+        let first = Some(&seed);
         let valid = Statistics { valid: 1000, ..Statistics::default() };
         assert_eq!(valid.summarize_sweep(0, None, None), "No violation in 1000 seeds.");
         let cut = Statistics { valid: 983, invalid: 17, ..Statistics::default() };

@@ -89,6 +89,9 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
 
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<P>) {
         if timer == NEXT {
+            if self.setup.config.open.is_none() && ctx.now() < self.schedule.end() && ctx.skips_operation() {
+                return self.schedule_next_operation(ctx);
+            }
             return self.start_operation(ctx);
         }
         let index = (timer.0 - 1) as usize / 2;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use super::OpenLoop;
 use crate::base::keys::{KeyKind, KeyProblem, Section, SettingType, Settings, settings};
-use crate::base::{Latency, NodeId, SimDuration};
+use crate::base::{Latency, NodeId, Probability, SimDuration};
+use crate::concat_slices;
 use crate::network::topology::Topology;
 
 /// The scenario table `[clients]`.
@@ -14,7 +15,7 @@ pub const SECTION: Section = Section {
     doc: "Clients and their workload. Without `rate`, a client sends an operation, waits for the response, \
           and pauses (closed loop). With `rate`, clients start operations even if earlier operations are \
           unanswered (open loop).",
-    keys: WorkloadConfig::KEYS,
+    keys: concat_slices![WorkloadConfig::KEYS, CalmWorkload::KEYS],
 };
 
 const INSTANT: KeyKind = KeyKind::Duration { min: SimDuration::from_ns(1), max: LONGEST_RUN };
@@ -82,6 +83,22 @@ settings! {
         pub cas: u32 = 1, SHARES;
     }
     fn read(settings: &Settings) -> Self;
+}
+
+settings! {
+    /// Reduces the workload while no fault affects the cluster.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[non_exhaustive]
+    pub struct CalmWorkload {
+        /// Share of the operations that clients start while the cluster is calm. The cluster is calm if all
+        /// nodes run and are connected, and no fault has begun or ended for 300 ms. Instead of the other
+        /// operations, clients pause again. With `rate`, or with a `think` of 0, clients skip no operations.
+        /// The default is 1.
+        pub calm_share: Probability = Probability::ALWAYS;
+    }
+
+    /// Reads `[clients]`.
+    pub fn from_settings(settings: &Settings) -> Self;
 }
 
 impl Mix {

@@ -11,6 +11,6 @@ mod service;
 
 pub use arrivals::{ArrivalPattern, OpenLoop, OperationSchedule, Rate};
 pub use client::ServiceClient;
-pub use config::{Ask, Mix, SECTION, WorkloadConfig};
+pub use config::{Ask, CalmWorkload, Mix, SECTION, WorkloadConfig};
 pub use generator::Generator;
 pub use service::{Answer, ClientRequest, DirectService, Operation, Registers, Reply, Service};

@@ -34,12 +34,16 @@ pub enum KeyKind {
     Nodes,
     // The groups are disjoint, as in `[[0, 1], [2, 3, 4]]` or `["role:server", "role:front-end"]`.
     NodeGroups,
+    // A node can be in several groups, as in `[[0, 1, 2], [2, 3, 4]]`.
+    OverlappingNodeGroups,
     // The target is, for example, `leader`, `[0, 1]` or `zone:eu-west-1/a`.
     Target,
     // The value lists two targets, such as `["leader", "random"]`.
     TargetPair,
     // The condition is, for example, `{ moment = "elected", nth = 2 }`.
     MomentCondition,
+    // The value is a table with keys of the protocol, such as `{ pre_vote = true }`.
+    ProtocolSettings,
     // The value lists critical moments, such as `["elected"]`.
     Moments(&'static [Moment]),
 }
@@ -101,10 +105,11 @@ impl KeyKind {
             KeyKind::Latency | KeyKind::DurationOrLatency { .. } => "duration or distribution",
             KeyKind::Node => "node",
             KeyKind::Nodes => "list of nodes",
-            KeyKind::NodeGroups => "list of lists of nodes",
+            KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups => "list of lists of nodes",
             KeyKind::Target => "target",
             KeyKind::TargetPair => "two targets",
             KeyKind::MomentCondition => "moment",
+            KeyKind::ProtocolSettings => "table",
         }
     }
 
@@ -133,7 +138,7 @@ impl KeyKind {
             KeyKind::DurationOrLatency { min, max } => range(min, max) + ", or a distribution",
             KeyKind::Quota => "0 or more, or \"minority\"".to_owned(),
             KeyKind::Node => "0 to `nodes` - 1".to_owned(),
-            KeyKind::Nodes | KeyKind::NodeGroups => {
+            KeyKind::Nodes | KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups => {
                 "0 to `nodes` - 1, or a place such as zone:eu-west-1/a".to_owned()
             }
             KeyKind::Target => format!(
@@ -141,7 +146,7 @@ impl KeyKind {
                 Target::WORDS.join(", ")
             ),
             KeyKind::MomentCondition => {
-                "the name of a moment, or { moment = NAME, nth = N, after = DURATION, chance = P }".to_owned()
+                "the name of a moment, or { moment = NAME, since = TIME, nth = N, after = DURATION, chance = P }".to_owned()
             }
             KeyKind::Moments(all) => all.iter().map(|moment| moment.name).collect::<Vec<_>>().join(", "),
             KeyKind::Places => "each a region, `region/zone` or `region/zone/rack`".to_owned(),

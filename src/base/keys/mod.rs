@@ -101,6 +101,9 @@ pub enum VariedValue {
     Duration(SimDuration),
     /// A value that is valid only together with certain values of other settings.
     With(&'static VariedValue, &'static [(&'static str, VariedValue)]),
+    /// A value that reveals bugs mainly together with certain kinds of fault. In seeds with faults at critical
+    /// moments, swarm testing adds each of these kinds with the probability 1/2.
+    WithFaults(&'static VariedValue, &'static [&'static str]),
 }
 
 impl VariedValue {
@@ -115,6 +118,7 @@ impl VariedValue {
             VariedValue::Count(count) => SettingValue::Count(count),
             VariedValue::Word(word) => SettingValue::Text(word.to_owned()),
             VariedValue::Duration(duration) => SettingValue::Duration(duration),
+            VariedValue::WithFaults(value, _) => return value.store_value_in_settings(key, settings),
             VariedValue::With(value, others) => {
                 value.store_value_in_settings(key, settings);
                 return others.iter().for_each(|(key, value)| value.store_value_in_settings(key, settings));

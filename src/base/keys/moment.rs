@@ -1,7 +1,7 @@
 //! Critical moments of protocols, at which scenarios can inject faults.
 
 use super::{Key, KeyKind};
-use crate::base::{Latency, Probability};
+use crate::base::{Latency, Probability, SimTime};
 
 /// A moment at which a fault often reveals a bug, such as the election of a leader.
 ///
@@ -13,6 +13,14 @@ pub struct Moment {
     pub doc: &'static str,
 }
 
+impl Moment {
+    /// Every protocol has this moment.
+    pub const FORK: Moment = Moment {
+        name: "fork",
+        doc: "The run changes its seed. The targets `itself` and `peer` are those of the latest critical moment.",
+    };
+}
+
 /// The value of the key `when`, such as `{ moment = "elected", nth = 2, after = "1ms" }`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct MomentCondition {
@@ -22,12 +30,14 @@ pub struct MomentCondition {
     pub nth: Option<u64>,
     pub after: Latency,
     pub chance: Probability,
+    /// Earlier moments do not count.
+    pub since: SimTime,
 }
 
 impl MomentCondition {
     pub fn new(moment: impl Into<String>) -> Self {
         let (after, chance) = (Latency::ZERO, Probability::ALWAYS);
-        MomentCondition { moment: moment.into(), nth: None, after, chance }
+        MomentCondition { moment: moment.into(), nth: None, after, chance, since: SimTime::ZERO }
     }
 }
 

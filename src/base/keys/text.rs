@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{MomentCondition, SettingValue, Target};
-use crate::base::{Latency, NodeId, Probability, SimDuration};
+use crate::base::{Latency, NodeId, Probability, SimDuration, SimTime};
 
 const DAY_NS: u64 = 86_400_000_000_000;
 
@@ -112,6 +112,11 @@ impl fmt::Display for SettingValue {
                 let [one, other] = pair.clone().map(SettingValue::Target);
                 write!(f, "[{one}, {other}]")
             }
+            SettingValue::Table(table) => {
+                let pairs: Vec<String> =
+                    table.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+                write!(f, "{{ {} }}", pairs.join(", "))
+            }
             SettingValue::Moment(condition) => format_moment_condition(f, condition),
         }
     }
@@ -131,8 +136,11 @@ impl fmt::Display for Target {
 }
 
 fn format_moment_condition(f: &mut fmt::Formatter<'_>, condition: &MomentCondition) -> fmt::Result {
-    let MomentCondition { moment, nth, after, chance } = condition;
+    let MomentCondition { moment, nth, after, chance, since } = condition;
     write!(f, "{{ moment = {moment:?}")?;
+    if *since > SimTime::ZERO {
+        write!(f, ", since = {}", SettingValue::Duration(since.since(SimTime::ZERO)))?;
+    }
     nth.map_or(Ok(()), |nth| write!(f, ", nth = {nth}"))?;
     if *after != Latency::ZERO {
         f.write_str(", after = ")?;

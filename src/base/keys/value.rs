@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{MomentCondition, Target, format_exact_duration};
-use crate::base::{Digest, Latency, NodeId, Probability, SimDuration};
+use crate::base::{Digest, ForkedSeed, Latency, NodeId, Probability, Seed, SimDuration};
 
 #[derive(Clone, PartialEq, Debug)]
 pub enum SettingValue {
@@ -21,12 +21,23 @@ pub enum SettingValue {
     Target(Target),
     TargetPair([Target; 2]),
     Moment(MomentCondition),
+    Table(Settings),
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReferencedFile {
     pub name: String,
     pub content: Digest,
+}
+
+impl From<&ForkedSeed> for SettingValue {
+    fn from(seed: &ForkedSeed) -> Self {
+        if seed.forks.is_empty() {
+            SettingValue::Count(seed.seed.0)
+        } else {
+            SettingValue::Text(seed.to_string())
+        }
+    }
 }
 
 impl SettingValue {
@@ -117,6 +128,13 @@ impl Settings {
         self.values.iter().map(|(key, (value, _))| (*key, value))
     }
 
+    pub fn seed(&self, key: &str) -> Option<ForkedSeed> {
+        match &self.values.get(key)?.0 {
+            SettingValue::Text(text) => text.parse().ok(),
+            _ => self.count(key).map(|seed| Seed(seed).into()),
+        }
+    }
+
     getters! {
         duration: Duration -> SimDuration;
         count: Count -> u64;
@@ -131,5 +149,6 @@ impl Settings {
         target: Target -> Target;
         target_pair: TargetPair -> [Target; 2];
         moment: Moment -> MomentCondition;
+        table: Table -> Settings;
     }
 }

@@ -143,7 +143,8 @@ fn simulate_contestants(
     let work = |index: u64| {
         let scenario = &contestants[(index % turns) as usize].scenario;
         let seed = seeds.seed(index / turns);
-        let run = FinishedRun::run_seed(runner, scenario, seed, options.check_determinism, interrupt)?;
+        let run =
+            FinishedRun::run_seed(runner, scenario, &seed.into(), options.check_determinism, interrupt)?;
         let is_failure = matches!(run.code, ExitCode::Violation | ExitCode::Mismatch);
         let reason = is_failure.then(|| run.format_summary_line());
         Ok((Observation::new(scenario, run.outcome, &run.operations, reason), run.code))

@@ -1,5 +1,6 @@
 //! `atropos sweep`: runs scenarios with many seeds. `run --seeds` and `merge` also use this module.
 
+mod guides;
 mod progress;
 mod table;
 
@@ -11,6 +12,7 @@ use std::path::PathBuf;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
+use self::guides::SweepGuides;
 use super::execution::FinishedRun;
 use super::run_options::{MAX_SEEDS, RunOptions, SeedRange, Shard, parse_simulated_time};
 use super::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder, scenario_file};
@@ -19,7 +21,10 @@ use crate::report::palette::{FAINT, style_text};
 use crate::report::summary_line::pluralize;
 use crate::report::{FileBatch, FileError};
 use crate::scenario::Scenario;
-use crate::sweep::{Interrupted, RegressionSeed, Stopwatch, count_available_threads, in_order};
+use crate::sweep::{
+    Guide, Interrupted, MAX_UNDELIVERED, RegressionSeed, Stopwatch, count_available_threads,
+    in_order_with_window,
+};
 
 /// Run many seeds, group the failures and report which faults took effect
 #[derive(Debug, Args)]
@@ -27,6 +32,7 @@ use crate::sweep::{Interrupted, RegressionSeed, Stopwatch, count_available_threa
 Examples:
   atropos sweep raft/storm --seeds 0..1000
   atropos sweep scenarios/raft --for 10m
+  atropos sweep hunt/raft --guided --for 10m
   atropos sweep raft/storm --seeds 0..100000 --shard 3/7
   atropos merge results")]
 pub(super) struct SweepArguments {
@@ -39,6 +45,9 @@ pub(super) struct SweepArguments {
     /// Stop after this much real time, such as 10m
     #[arg(long = "for", value_name = "TIME", value_parser = parse_simulated_time)]
     time: Option<SimTime>,
+    /// Search for rare bugs: continue earlier runs from rare protocol states with new seeds
+    #[arg(long)]
+    guided: bool,
     /// Run shard K of N, counted from 0; `atropos merge` combines the results
     #[arg(long, value_name = "K/N", conflicts_with_all = ["time", "max_failures", "require_coverage"])]
     shard: Option<String>,
@@ -62,16 +71,22 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
     let all = args.seeds.unwrap_or(SeedRange { first: 0, count: default_count });
     let shard = args.shard.as_deref().map(str::parse::<Shard>).transpose();
     let shard = shard.map_err(|why| format!("invalid value for `--shard`: {why}"))?;
-    if let Some(Shard { of, .. }) = shard.filter(|shard| shard.of > all.count) {
-        return Err(format!("{of} shards need at least {of} seeds, found {}", all.count).into());
+    let min_seeds = |of: u64| if args.guided { (of - 1) * Guide::BATCH + 1 } else { of };
+    if let Some(Shard { of, .. }) = shard.filter(|shard| min_seeds(shard.of) > all.count) {
+        let why = format!("; a guided sweep gives each shard whole batches of {} seeds", Guide::BATCH);
+        let why = if args.guided { &why } else { "" };
+        return Err(
+            format!("{of} shards need at least {} seeds, found {}{why}", min_seeds(of), all.count).into()
+        );
     }
-    let seeds = shard.map_or(all, |shard| all.select_seeds_of_shard(shard));
+    let seeds = shard.map_or(all, |shard| all.select_seeds_of_shard(shard, args.guided));
     let scenarios = load_sweep_scenarios(args, session)?;
     session.interrupt.listen_for_signals()?;
     let plan = SweepPlan {
         seconds: args.time.map(|time| time.as_ns() as f64 / 1e9),
         shard: shard.map(|shard| (shard, all)),
         max_failures: args.max_failures.map(u64::from),
+        is_guided: args.guided,
         requires_regressions: args.regressions.is_some(),
         ..SweepPlan::new(&args.options, scenarios, seeds, args.require_coverage)
     };
@@ -83,7 +98,8 @@ fn load_sweep_scenarios(args: &SweepArguments, session: &mut CommandContext) -> 
     for argument in &args.scenarios {
         for file in scenario_file::expand_scenario_argument(argument)? {
             let all = scenario_file::load_scenarios_of_argument(session.protocols, &file, &args.options.set)?;
-            for (named, scenario) in all {
+            for (named, mut scenario) in all {
+                scenario.records_states = args.guided;
                 if let Some(other) = subjects.iter().find(|other| other.scenario.name == scenario.name) {
                     let names =
                         format!("`{named}` and `{}` both have the name {}", other.named, scenario.name);
@@ -109,6 +125,7 @@ pub(super) struct SweepPlan<'a> {
     shard: Option<(Shard, SeedRange)>,
     max_failures: Option<u64>,
     require_coverage: bool,
+    pub(super) is_guided: bool,
     /// With several scenarios, each line of output names its scenario.
     pub(super) has_several_scenarios: bool,
     /// With the option `--regressions`, the sweep ends if it cannot write the regressions file.
@@ -131,6 +148,7 @@ impl<'a> SweepPlan<'a> {
             shard: None,
             max_failures: None,
             require_coverage,
+            is_guided: false,
             requires_regressions: false,
         }
     }
@@ -181,7 +199,9 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
     let mut sweeps = sweeps.collect::<Result<Vec<_>, _>>().map_err(refuse)?;
     let bar = create_progress_bar(plan.seconds.is_none().then_some(count), "seeds", session.quiet);
     let watch = Stopwatch::start();
-    let result = run_all_seeds(plan, &first, &mut sweeps, &bar, watch, session);
+    let guides = SweepGuides::new(plan);
+    let result = run_all_seeds(plan, &first, &guides, &mut sweeps, (&bar, watch), session);
+    guides.describe_state_coverage(plan, &mut sweeps, session.protocols);
     let SweepEarlyStop { reason, mut failure } = result.err().unwrap_or_default();
     bar.finish_and_clear();
     let seconds = watch.elapsed_seconds();
@@ -238,9 +258,9 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
 fn run_all_seeds(
     plan: &SweepPlan,
     first: &[(usize, RegressionSeed)],
+    guides: &SweepGuides,
     sweeps: &mut [ScenarioSweep<'_>],
-    bar: &ProgressBar,
-    watch: Stopwatch,
+    (bar, watch): (&ProgressBar, Stopwatch),
     session: &mut CommandContext,
 ) -> Result<(), SweepEarlyStop> {
     let (runner, interrupt) = (session.runner, session.interrupt.clone());
@@ -259,37 +279,50 @@ fn run_all_seeds(
         if plan.seconds.is_some_and(|seconds| watch.elapsed_seconds() >= seconds) {
             return Ok(None);
         }
-        let (subject, seed, _) = task(index);
+        let (subject, seed, regression) = task(index);
+        let seed = regression.map_or_else(|| guides.choose_run(subject, seed), RegressionSeed::forked_seed);
         let scenario = &plan.scenarios[subject].scenario;
-        let run = FinishedRun::run_seed(runner, scenario, seed, plan.options.check_determinism, &interrupt)?;
+        let run = FinishedRun::run_seed(runner, scenario, &seed, plan.options.check_determinism, &interrupt)?;
         Ok(Some(Box::new(run.discard_history_unless_failed())))
     };
     let mut failed = 0;
     let count = first.len() as u64 + plan.seeds.count * turns;
-    in_order(count, threads, work, |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
-        let Some(mut execution) = execution? else { return Err(SweepEarlyStop::default()) };
-        let (subject, _, regression) = task(index);
-        let sweep = &mut sweeps[subject];
-        execution.results.regression = regression.map(|_| true);
-        let record = progress::create_run_record(&execution);
-        failed += u64::from(record.ending.is_failure());
-        bar.inc(1);
-        bar.set_message(match plan.seconds {
-            None => format!("{failed} failed"),
-            Some(max) => format!("{failed} failed  {:.0}s left", (max - watch.elapsed_seconds()).max(0.0)),
-        });
-        let similar = sweep.add_run(&record, regression);
-        let is_shown = similar == 1 || plan.options.json || session.verbose;
-        let print = || sweep.print_run_result(&record, Some(&execution), similar, session);
-        let printed = is_shown.then(|| bar.suspend(print)).transpose();
-        // A finished run is saved even if its output line could not be printed.
-        sweep.save_run_data(&record, &execution, similar)?;
-        printed?;
-        if plan.max_failures.is_some_and(|max| failed >= max) {
-            return Err(SweepEarlyStop { reason: Some(StopReason::MaxFailures), failure: None });
-        }
-        Ok(())
-    })
+    let window = if plan.is_guided { (Guide::LAG * turns) as usize } else { MAX_UNDELIVERED * threads };
+    in_order_with_window(
+        count,
+        threads,
+        window,
+        work,
+        |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
+            let Some(mut execution) = execution? else { return Err(SweepEarlyStop::default()) };
+            let (subject, _, regression) = task(index);
+            let sweep = &mut sweeps[subject];
+            execution.results.regression = regression.map(|_| true);
+            if regression.is_none() {
+                execution.results.new_states = guides.add_run(subject, &execution.outcome);
+            }
+            let record = progress::create_run_record(&execution);
+            failed += u64::from(record.ending.is_failure());
+            bar.inc(1);
+            bar.set_message(match plan.seconds {
+                None => format!("{failed} failed"),
+                Some(max) => {
+                    format!("{failed} failed  {:.0}s left", (max - watch.elapsed_seconds()).max(0.0))
+                }
+            });
+            let similar = sweep.add_run(&record, regression);
+            let is_shown = similar == 1 || plan.options.json || session.verbose;
+            let print = || sweep.print_run_result(&record, Some(&execution), similar, session);
+            let printed = is_shown.then(|| bar.suspend(print)).transpose();
+            // A finished run is saved even if its output line could not be printed.
+            sweep.save_run_data(&record, &execution, similar)?;
+            printed?;
+            if plan.max_failures.is_some_and(|max| failed >= max) {
+                return Err(SweepEarlyStop { reason: Some(StopReason::MaxFailures), failure: None });
+            }
+            Ok(())
+        },
+    )
 }
 
 fn read_regression_seeds(plan: &SweepPlan) -> Result<Vec<(usize, RegressionSeed)>> {

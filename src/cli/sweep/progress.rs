@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::table::SavedSweep;
 use super::{SweepPlan, SweepScenario, SweepTable};
-use crate::base::{DIGEST_SCHEME, Seed, SimTime};
+use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime};
 use crate::check::Verdict;
 use crate::cli::execution::{FinishedRun, report_nondeterminism};
 use crate::cli::output::{
@@ -37,6 +37,8 @@ pub(crate) struct ScenarioSweep<'a> {
     pub(super) saved: Option<SavedSweep>,
     pub(crate) stop_reason: Option<StopReason>,
     verbose: bool,
+    /// In a guided sweep, describes the abstract states that the runs reached.
+    pub(super) state_coverage: Option<String>,
     pub(super) statistics: Statistics,
     seeds: SeedCounts,
     /// Each event that the scenario requires with `[[expect]] sometimes` must occur in at least one run.
@@ -47,7 +49,7 @@ pub(crate) struct ScenarioSweep<'a> {
     added_regressions: u64,
     regressions_error: Option<String>,
     /// For each seed with a result folder from an earlier sweep: true if the seed passed in this sweep.
-    earlier_folders: BTreeMap<u64, bool>,
+    earlier_folders: BTreeMap<ForkedSeed, bool>,
 }
 
 #[derive(Default)]
@@ -59,7 +61,7 @@ struct SeedCounts {
     panics: u64,
     lost_histories: u64,
     sim_seconds: f64,
-    first_failure: Option<(Seed, Option<SimTime>)>,
+    first_failure: Option<(ForkedSeed, Option<SimTime>)>,
     kinds: FailureKinds,
 }
 
@@ -75,8 +77,8 @@ impl SeedCounts {
         if !record.ending.is_failure() {
             return 0;
         }
-        self.first_failure.get_or_insert_with(|| (record.seed, parse_violation_time(record)));
-        self.kinds.add(record.seed, &record.reason)
+        self.first_failure.get_or_insert_with(|| (record.forked_seed(), parse_violation_time(record)));
+        self.kinds.add(record.forked_seed(), &record.reason)
     }
 }
 
@@ -119,7 +121,7 @@ fn parse_violation_time(record: &Record) -> Option<SimTime> {
 
 impl<'a> ScenarioSweep<'a> {
     pub(crate) fn new(plan: &'a SweepPlan<'a>, subject: &'a SweepScenario, verbose: bool) -> Self {
-        let earlier = results_folder::list_run_folders(&subject.folder).map(|(seed, _)| (seed.0, false));
+        let earlier = results_folder::list_run_folders(&subject.folder).map(|(seed, _)| (seed, false));
         ScenarioSweep {
             plan,
             subject,
@@ -127,6 +129,7 @@ impl<'a> ScenarioSweep<'a> {
             saved: None,
             stop_reason: None,
             verbose,
+            state_coverage: None,
             statistics: Statistics::default(),
             seeds: SeedCounts::default(),
             observations: subject.scenario.sometimes.iter().map(EventCoverage::new).collect(),
@@ -143,7 +146,7 @@ impl<'a> ScenarioSweep<'a> {
         // With `[expect]`, an unknown verdict can be the expected result.
         let is_conclusive = record.verdict != Verdict::Unknown || self.subject.scenario.expect.is_some();
         if record.ending == Ending::Passed && is_conclusive {
-            self.earlier_folders.entry(record.seed.0).and_modify(|has_passed| *has_passed = true);
+            self.earlier_folders.entry(record.forked_seed()).and_modify(|has_passed| *has_passed = true);
         }
         if let Some(regression) = regression {
             self.changed_regressions += u64::from(!regression.has_same_digest(&record.digest));
@@ -163,7 +166,7 @@ impl<'a> ScenarioSweep<'a> {
         record.election.iter().for_each(|election| self.statistics.elections.add(election));
         self.statistics.measures.add(&record.measures);
         for (count, _) in self.observations.iter_mut().zip(&record.seen).filter(|(_, seen)| **seen) {
-            count.add(record.seed);
+            count.add(record.forked_seed());
         }
         self.seeds.add_run(record)
     }
@@ -184,7 +187,7 @@ impl<'a> ScenarioSweep<'a> {
             return Ok(());
         }
         let text = session.choose_output_stream();
-        let Record { seed, verdict, digest, reason, .. } = record;
+        let (seed, Record { verdict, digest, reason, .. }) = (record.forked_seed(), record);
         if !record.ending.is_failure() {
             let name = self.format_scenario_prefix();
             let ok = pluralize(record.operations.ok, "operation", "operations");
@@ -194,7 +197,7 @@ impl<'a> ScenarioSweep<'a> {
         }
         let is_regression = execution.is_some_and(|execution| execution.results.regression.is_some());
         let label = if is_regression { "regression seed" } else { "seed" };
-        let replay = self.format_replay_command(*seed, parse_violation_time(record));
+        let replay = self.format_replay_command(&seed, parse_violation_time(record));
         writeln!(text, "{label} {seed}  {}  {replay}", style_text(BAD, reason))?;
         if let Some(mismatch) = execution.and_then(|execution| execution.mismatch.as_ref()) {
             report_nondeterminism(mismatch, text)?;
@@ -207,7 +210,7 @@ impl<'a> ScenarioSweep<'a> {
         if self.plan.has_several_scenarios { format!("{name}: ") } else { String::new() }
     }
 
-    fn format_replay_command(&self, seed: Seed, violation: Option<SimTime>) -> String {
+    fn format_replay_command(&self, seed: &ForkedSeed, violation: Option<SimTime>) -> String {
         let options = self.plan.options;
         format_replay_command(&self.subject.named, &options.set, seed, violation, &options.out)
     }
@@ -221,7 +224,7 @@ impl<'a> ScenarioSweep<'a> {
             self.add_table_row(record)?;
         }
         if is_failed && self.seeds.failures <= MAX_FOLDERS {
-            let folder = self.subject.folder.join(record.seed.to_string());
+            let folder = self.subject.folder.join(record.forked_seed().to_string());
             results_folder::save_run_results(&folder, scenario, run)?;
         }
         let has_room = similar <= MAX_REGRESSIONS_OF_KIND && self.added_regressions < MAX_REGRESSIONS;
@@ -253,7 +256,8 @@ impl<'a> ScenarioSweep<'a> {
             let what = |count| pluralize(count, "result folder", "result folders") + " of earlier failures";
             let removed = (count > 0).then(|| format!("removed {}: fixed or outdated", what(count)));
             let (first, rows) = (self.plan.seeds.first, self.seeds.runs);
-            let is_in_table = |seed: &Seed| seed.0.checked_sub(first).is_some_and(|index| index < rows);
+            let is_in_table =
+                |seed: &ForkedSeed| seed.last_seed().0.checked_sub(first).is_some_and(|index| index < rows);
             let kept = remaining.iter().filter(|seed| !is_in_table(seed)).count() as u64;
             let kept = (kept > 0).then(|| format!("kept {} that are not in the new sweep.csv", what(kept)));
             saved.notes.extend([removed, kept].into_iter().flatten());
@@ -275,7 +279,7 @@ impl<'a> ScenarioSweep<'a> {
             json!({ "kind": kind.shape, "count": kind.count, "seeds": seeds })
         });
         let sometimes = self.observations.iter().map(|EventCoverage { sometimes, runs, first }| {
-            let first = first.map(|seed| seed.to_string());
+            let first = first.as_ref().map(ToString::to_string);
             let RequiredEvent { sight, check, target } = sometimes;
             let mut observation = json!({ "sight": sight, "check": check, "runs": runs, "first": first });
             if let Some(target) = target {
@@ -307,6 +311,9 @@ impl<'a> ScenarioSweep<'a> {
             "elections": self.statistics.elections.to_json(),
             "sometimes": sometimes.collect::<Value>(),
         });
+        if self.plan.is_guided {
+            summary["guided"] = true.into();
+        }
         if !scenario.measures.is_empty() {
             summary["measures"] = self.statistics.measures.to_json(&scenario.measures);
         }
@@ -395,21 +402,21 @@ impl<'a> ScenarioSweep<'a> {
             self.write_sweep_statistics(text)?;
             self.print_speed_and_warnings(seconds, text)?;
         }
-        let first = self.regressions.first_failure.or(self.seeds.first_failure);
+        let first = self.regressions.first_failure.as_ref().or(self.seeds.first_failure.as_ref());
         // With `--quiet`, the summary does not repeat the replay command of the first failure.
-        let replay = first.filter(|_| !is_quiet).map(|(seed, at)| self.format_replay_command(seed, at));
+        let replay = first.filter(|_| !is_quiet).map(|(seed, at)| self.format_replay_command(seed, *at));
         let summary_line = self.format_summary_line();
         let results = self.saved.as_ref().and_then(|saved| saved.path.as_deref());
         session.write_verdict_and_paths(&summary_line, (code, &(name + &verdict)), results, replay.as_deref())
     }
 
     fn format_summary_line(&self) -> String {
-        let SeedCounts { mismatches, first_failure, .. } = self.seeds;
-        let first = first_failure.map(|(seed, _)| seed);
+        let SeedCounts { mismatches, ref first_failure, .. } = self.seeds;
+        let first = first_failure.as_ref().map(|(seed, _)| seed);
         let unmet = self.describe_unmet_expectations();
         let expected = self.has_expected_result().map(|is_met| if is_met { Ok(()) } else { Err(&*unmet) });
         let line = self.statistics.summarize_sweep(mismatches, expected, first);
-        let SeedCounts { runs, failures, mismatches, first_failure, .. } = self.regressions;
+        let SeedCounts { runs, failures, mismatches, ref first_failure, .. } = self.regressions;
         let Some((seed, _)) = first_failure else { return line };
         let seeds = pluralize(runs, "regression seed", "regression seeds");
         let regressions = format!("{} of {seeds} failed; first at seed {seed}.", failures + mismatches);
@@ -426,11 +433,12 @@ impl<'a> ScenarioSweep<'a> {
         if !scenario.measures.is_empty() {
             writeln!(text, "{}", self.statistics.measures.create_measurement_table(&scenario.measures))?;
         }
+        self.state_coverage.iter().try_for_each(|coverage| writeln!(text, "{coverage}"))?;
         if !scenario.sometimes.is_empty() {
             let mut table = TextTable::default();
             table.add_heading("sometimes", ["in runs", "first seed"]);
             for count in &self.observations {
-                let first = count.first.map_or("never".to_owned(), |seed| seed.to_string());
+                let first = count.first.as_ref().map_or("never".to_owned(), ToString::to_string);
                 let label = format!("  {}", count.to_string().replace('`', ""));
                 table.add_row(&label, [count.runs.to_string(), first]);
             }

@@ -114,6 +114,7 @@ pub(crate) struct ShardHeader {
     settings: Vec<String>,
     expectations: String,
     pub(crate) check_determinism: bool,
+    pub(crate) is_guided: bool,
     pub(crate) seeds: SeedRange,
     pub(crate) shard: Shard,
 }
@@ -130,6 +131,7 @@ impl ShardHeader {
             settings: subject.scenario.list_fingerprints(),
             expectations: expectations.to_string(),
             check_determinism: plan.options.check_determinism,
+            is_guided: plan.is_guided,
             seeds: all,
             shard,
         }
@@ -148,6 +150,9 @@ impl ShardHeader {
         self.settings.iter().for_each(|settings| add("settings", settings));
         add("expectations", &self.expectations);
         add("check_determinism", &self.check_determinism.to_string());
+        if self.is_guided {
+            add("guided", "true");
+        }
         add("first", &self.seeds.seed(0).to_string());
         add("count", &self.seeds.count.to_string());
         add("shard", &self.shard.to_string());
@@ -164,6 +169,7 @@ impl ShardHeader {
             settings: list_header_values(lines, "settings").collect(),
             expectations: value("expectations")?,
             check_determinism: value("check_determinism")? == "true",
+            is_guided: value("guided").is_some(),
             seeds: SeedRange { first, count },
             shard: value("shard")?.parse().ok()?,
         })
@@ -176,6 +182,7 @@ impl ShardHeader {
             (!has_same_settings || self.set != other.set, "settings of the scenario"),
             (self.expectations != other.expectations, "expectations of the scenario"),
             (self.check_determinism != other.check_determinism, "uses of --check-determinism"),
+            (self.is_guided != other.is_guided, "uses of --guided"),
             (self.seeds != other.seeds, "ranges of seeds"),
             (self.shard.of != other.shard.of, "numbers of shards"),
         ];
@@ -231,11 +238,11 @@ impl ShardFile {
             let origin = format!("`{shown}` is from atropos {atropos} (digest scheme {digest_scheme})");
             return Err(format!("{origin}, but this version is {}: run the shards again", format_version()));
         }
-        let own = seeds.select_seeds_of_shard(*shard);
+        let own = seeds.select_seeds_of_shard(*shard, header.is_guided);
         let records: Option<Vec<Record>> = rows.iter().map(|row| Record::parse(row)).collect();
         let records = records.ok_or_else(|| damaged("it has an invalid row"))?;
         let own_seeds = (0..own.count).take(records.len()).map(|index| own.seed(index));
-        if !records.iter().map(|record| record.seed).eq(own_seeds) {
+        if !records.iter().map(|record| record.forked_seed().last_seed()).eq(own_seeds) {
             return Err(damaged("its seeds do not match its name"));
         }
         Ok(ShardFile { path: shown, header, records, expected_records: own.count })
@@ -262,6 +269,7 @@ mod tests {
                 settings: vec![word(2), word(4)],
                 expectations: word(3),
                 check_determinism: check,
+                is_guided: false,
                 seeds: SeedRange { first: seeds.0, count: seeds.1 },
                 shard: Shard { index: 3, of: 7 },
             };

@@ -52,6 +52,10 @@ impl<P: Process, C> World<P, C> {
     #[cold]
     #[inline(never)]
     pub(super) fn execute_fault_event<O: Observer<P>>(&mut self, event: FaultEvent, observer: &mut O) {
+        if !matches!(event, FaultEvent::ClockPoll { .. } | FaultEvent::Corrupted(_)) && !self.schedule.is_over
+        {
+            self.core.latest_fault = self.core.now;
+        }
         match event {
             FaultEvent::Occurrence { .. } | FaultEvent::AtMoment { .. } | FaultEvent::NextStep { .. }
                 if self.schedule.is_over => {}

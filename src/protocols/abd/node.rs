@@ -7,9 +7,9 @@ use std::sync::Arc;
 use super::{
     AbdConfig, AbdRequest, AbdResponse, Bug, DiskRecord, Key, Message, OperationId, ReplacedDisks, Version,
 };
-use crate::base::{ClientId, Damaged, DiskError, HashTable, JournalId, NodeId, SimDuration, Ticket};
+use crate::base::{ClientId, Damaged, DiskError, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket};
 use crate::monitor::{Incarnation, RegisterEvent, Tag};
-use crate::process::{Boot, BootKind, Context, Process, RequestId};
+use crate::process::{AbstractState, Boot, BootKind, Context, Process, RequestId};
 use crate::protocols::moments;
 use crate::replication::NodeSet;
 
@@ -237,6 +237,10 @@ impl Process for Abd {
                 self.on_store_acknowledgement(self.id, operation, ctx);
             }
         }
+    }
+
+    fn abstract_state(&self, _: SimTime) -> AbstractState {
+        AbstractState::new((std::mem::discriminant(&self.status), self.operations.is_empty()))
     }
 
     fn takes_part(&self) -> bool {

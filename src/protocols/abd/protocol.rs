@@ -47,11 +47,14 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let config = AbdConfig::from_settings(&scenario.protocol_settings, scenario.nodes, &scenario.bugs);
+    let read_config =
+        |settings: &Settings| AbdConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
+    let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     // The recovery time covers four retries at the longest interval, and eight slow round trips.
     let recovery = config.max_retry_interval() * 4 + scenario.estimate_slow_round_trip() * 8;
     Simulation::<Abd, _, _>::new(config)
+        .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(AbdService, &scenario.clients, scenario.nodes))
         .with_monitor(RegisterMonitors::new(scenario.nodes, config.write_quorum))
         .with_model_name(ModelName::Register)

@@ -123,6 +123,10 @@ pub struct SlotLog {
 
 impl SlotLog {
     #[inline]
+    pub fn last_slot(&self) -> Slot {
+        Slot(self.base.0 + self.slots.len() as u64)
+    }
+
     pub fn command_in_slot(&self, slot: Slot) -> Option<(Ballot, Command)> {
         self.slots.get(slot.position_after(self.base)?).copied().flatten()
     }

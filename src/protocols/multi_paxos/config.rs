@@ -1,7 +1,7 @@
 //! The scenario keys of Multi-Paxos, their validation, and the planted bugs.
 
 use crate::base::SimDuration;
-use crate::base::keys::VariedValue::{self, Count, With, Word};
+use crate::base::keys::VariedValue::{self, Count, With, WithFaults, Word};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, keys, settings};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
@@ -169,13 +169,16 @@ pub const VARIATIONS: &[Variation] = &[
     Variation::new("alpha", &[Count(1), Count(4), Count(16)]),
     Variation::new("max_commands", &[Count(1), Count(4)]),
     Variation::new("reads", &[Word("slot")]),
-    Variation { unless: &["step_clock", "stop_clock"], ..Variation::new("reads", &[Word("lease")]) },
+    Variation { unless: &["step_clock", "stop_clock"], ..Variation::new("reads", &[LEASE_READS]) },
     Variation { requiring_faults: &["drift_clock"], ..Variation::new("drift_bound", &[Count(500_000)]) },
     Variation::new("snapshot_after", &[Count(20), Count(100), Count(500)]),
     Variation::new("snapshot_keep", &[Count(0), Count(10)]),
     Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
     Variation::new("max_sessions", &[Count(20)]),
 ];
+
+/// A lease matters only if the leader loses its followers without noticing.
+const LEASE_READS: VariedValue = WithFaults(&Word("lease"), &["drift_clock", "slow_link", "partition"]);
 
 const WIDE_TIMEOUTS: VariedValue = With(&ms(200), &[("election_timeout_max", ms(600))]);
 const SIMILAR_TIMEOUTS: VariedValue = With(&ms(150), &[("election_timeout_max", ms(170))]);

@@ -9,7 +9,7 @@ use super::{
 use crate::base::{ClientId, Damaged, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::{self, SlotEvent};
-use crate::process::{Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
 use crate::replication::{Ballot, KvMachine, KvRequest, KvResponse, NodeSet, PaxosPhase};
@@ -166,6 +166,26 @@ impl Process for MultiPaxos {
 
     fn leads(&self) -> Option<u64> {
         if let Role::Leader(leader) = &self.role { Some(leader.ballot.0) } else { None }
+    }
+
+    fn abstract_state(&self, now: SimTime) -> AbstractState {
+        let membership = (self.is_member(), self.membership.has_pending_membership_change());
+        let activity = match &self.role {
+            Role::Leader(leader) => {
+                [self.applied >= leader.last_inherited, self.applied < leader.last_change]
+            }
+            _ => [self.leader.is_some(), self.catch_up.source.is_some()],
+        };
+        let ballot_in_slot = |slot| self.log.command_in_slot(slot).map_or(0, |(ballot, _)| ballot.0);
+        let has_gap = ballot_in_slot(self.applied.next()) == 0 && self.log.last_slot() > self.applied;
+        AbstractState::new((std::mem::discriminant(&self.role), self.has_valid_lease(now)))
+            .with_flags((membership, activity, has_gap))
+            .with_terms([
+                self.promised.0,
+                ballot_in_slot(self.log.last_slot()),
+                ballot_in_slot(self.applied.next()),
+            ])
+            .with_positions([self.log.last_slot().0, self.applied.0])
     }
 
     fn takes_part(&self) -> bool {

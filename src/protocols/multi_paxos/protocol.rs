@@ -55,7 +55,9 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let config = MultiPaxosConfig::from_settings(&scenario.protocol_settings, scenario.nodes, &scenario.bugs);
+    let read_config =
+        |settings: &Settings| MultiPaxosConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
+    let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     let service = KvService { any_node_reads: config.reads == ReadMode::Stale };
     let timeouts = (config.election_timeout_min, config.max_election_timeout_after_back_off());
@@ -65,6 +67,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     // If the members can change, the quorum size is calculated for the initial members.
     let nodes = if config.supports_member_changes() { config.members } else { config.nodes };
     Simulation::<MultiPaxos, _, _>::new(config)
+        .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
         .with_monitor(SlotMonitors::new(scenario.nodes))
         .with_admin_commands(MultiPaxosAdmin::parse)

@@ -40,7 +40,7 @@ impl MultiPaxos {
     }
 
     fn serve_read_as_leader(&mut self, read: Read, ctx: &mut Context<Self>) {
-        let skips_round = self.has_planted_bug(Bug::ReadsUnconfirmed) || self.has_valid_lease(ctx);
+        let skips_round = self.has_planted_bug(Bug::ReadsUnconfirmed) || self.has_valid_lease(ctx.now());
         if skips_round && self.has_applied_slots_of_earlier_leaders() {
             read.send_value(&self.machine, ctx);
             return ctx.report_moment(&moments::LEASE_READ, None);
@@ -57,12 +57,12 @@ impl MultiPaxos {
             && self.config.is_quorum(PaxosPhase::One, self.members_of_next_slot(), leader.promises.nodes)
     }
 
-    fn has_valid_lease(&self, ctx: &Context<Self>) -> bool {
+    pub(super) fn has_valid_lease(&self, now: SimTime) -> bool {
         let (Role::Leader(leader), ReadMode::Lease) = (&self.role, self.config.reads) else { return false };
         let ppm = if self.has_planted_bug(Bug::LeaseIgnoresDrift) { 0 } else { self.config.drift_bound_ppm };
         let length = calculate_lease_duration(self.config.election_timeout_min, ppm);
         // An acceptor that has acknowledged a recent heartbeat still grants a lease.
-        let is_recent = |(_, start): &&(u64, SimTime)| ctx.now().since(*start) < length;
+        let is_recent = |(_, start): &&(u64, SimTime)| now.since(*start) < length;
         let oldest = leader.reads.round_starts.iter().find(is_recent);
         self.is_round_acknowledged_by_quorum(oldest.map_or(u64::MAX, |(round, _)| *round))
     }

@@ -6,9 +6,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 
 use super::{Bug, DiskRecord, InstanceId, Message, PaxosConfig, PaxosRequest, PaxosResponse, VoteReceivers};
-use crate::base::{ClientId, Damaged, DiskError, Draw, HashTable, JournalId, NodeId, SimDuration, Ticket};
+use crate::base::{
+    ClientId, Damaged, DiskError, Draw, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
+};
 use crate::monitor::{Role, SlotEvent};
-use crate::process::{Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
 use crate::replication::{Ballot, NodeSet, PaxosPhase};
@@ -178,6 +180,14 @@ impl Process for Paxos {
     fn leads(&self) -> Option<u64> {
         let is_prepared = |proposal: &&Proposal| matches!(proposal.stage, BallotStage::Accepting { .. });
         self.proposals.values().filter(is_prepared).map(|proposal| proposal.ballot.0).max()
+    }
+
+    fn abstract_state(&self, _: SimTime) -> AbstractState {
+        let oldest = self.proposals.values().next();
+        let stage = oldest.map(|proposal| std::mem::discriminant(&proposal.stage));
+        AbstractState::new((self.has_intact_disk, stage, self.proposals.len() > 1))
+            .with_terms([oldest.map_or(0, |proposal| proposal.ballot.0)])
+            .with_positions([self.acceptors.len() as u64])
     }
 
     fn takes_part(&self) -> bool {

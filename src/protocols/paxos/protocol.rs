@@ -44,12 +44,15 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let config = PaxosConfig::from_settings(&scenario.protocol_settings, scenario.nodes, &scenario.bugs);
+    let read_config =
+        |settings: &Settings| PaxosConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
+    let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     let service = PaxosClientAdapter { keys: scenario.clients.keys, fresh_after: config.fresh_after };
     // The recovery time covers ten ballots, each with the longest back-off and two round trips.
     let recovery = (config.backoff_max + config.resend_after) * 10 + scenario.estimate_slow_round_trip() * 20;
     Simulation::<Paxos, _, _>::new(config)
+        .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
         .with_monitor(SlotMonitors::new_for_independent_slots(scenario.nodes))
         .with_model_name(ModelName::Consensus)

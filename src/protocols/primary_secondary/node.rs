@@ -8,11 +8,11 @@ use std::cell::RefCell;
 use super::{
     Admin, Assignment, Config, DiskRecord, Message, Replica, ReplicationMode, Supervisor, Timer, WITH_DATA,
 };
-use crate::base::{ClientId, DiskError, NodeId, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{
-    Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
+    AbstractState, Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
     renumber_nodes_in_text,
 };
 use crate::replication::{KvRequest, KvResponse};
@@ -211,6 +211,13 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
 
     fn leads(&self) -> Option<u64> {
         self.as_replica()?.leads()
+    }
+
+    fn abstract_state(&self, now: SimTime) -> AbstractState {
+        match &self.role {
+            NodeRole::Replica(replica) => replica.abstract_state(now),
+            NodeRole::Supervisor { supervisor, .. } => supervisor.abstract_state(),
+        }
     }
 
     fn takes_part(&self) -> bool {

@@ -64,7 +64,12 @@ fn validate<G: SupervisorProtocol>(settings: &Settings, around: &ValidationConte
 }
 
 fn run_cluster<G: SupervisorProtocol>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let config = Config::from_settings(&scenario.protocol_settings, scenario.nodes, &scenario.bugs);
+    let read_config = |settings: &Settings| {
+        let replicas = Config::from_settings(settings, scenario.nodes, &scenario.bugs);
+        ClusterConfig { replicas, group: G::create_supervisor_protocol_config(&replicas) }
+    };
+    let cluster = read_config(&scenario.protocol_settings);
+    let config = cluster.replicas;
     assert_eq!(config.problems(), [], "a validated scenario");
     let service = KvService { any_node_reads: matches!(config.reads, ReadMode::InSync | ReadMode::Any) };
     let acknowledgement = match config.form {
@@ -77,8 +82,8 @@ fn run_cluster<G: SupervisorProtocol>(scenario: &Scenario, seed: Seed, watcher: 
     let has_faults = !scenario.faults.is_empty() || scenario.liveness.healing.is_some();
     // Without faults, supervisors never replace a primary.
     let recovery = if has_faults { recovery } else { recovery - config.max_failover_delay() };
-    let cluster = ClusterConfig { replicas: config, group: G::create_supervisor_protocol_config(&config) };
     Simulation::<PrimarySecondary<Replica, G>, _, _>::new(cluster)
+        .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
         .with_monitor(PrimarySecondaryMonitors::new(scenario.nodes, config.replicas, acknowledgement))
         .with_admin_commands(Admin::parse)

@@ -7,10 +7,10 @@ use super::{
     AckTimeoutFallback, Admin, AppendResult, Assignment, Bug, Config, DiskRecord, Epoch, ForcedFailover, Log,
     Message, PrimaryState, ReadMode, ReplicaStatus, ReplicationMode, Snapshot, SupervisorClient, Timer,
 };
-use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, Ticket};
+use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
-use crate::process::{Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
 use crate::replication::{KvMachine, KvRequest, KvResponse, NodeSet, SnapshotTransfer};
@@ -206,6 +206,21 @@ impl Process for Replica {
 
     fn leads(&self) -> Option<u64> {
         matches!(self.role, Role::Primary(_)).then_some(self.epoch.0)
+    }
+
+    fn abstract_state(&self, _: SimTime) -> AbstractState {
+        let activity = match &self.role {
+            Role::Primary(primary) => {
+                [self.commit >= primary.first_index, primary.delays_new_writes(), primary.handover.is_some()]
+            }
+            _ => [self.primary.is_some(), self.incoming_snapshot.is_some(), self.knows_assignment],
+        };
+        let membership = (self.assignment.in_sync.contains(self.id), self.register_client.change.is_some());
+        let (role, last) = (std::mem::discriminant(&self.role), self.log.last_position());
+        AbstractState::new((self.config.form as u8, role))
+            .with_flags((self.has_all_data, membership, activity))
+            .with_terms([self.epoch.0, last.epoch.0])
+            .with_positions([last.index, self.assignment.revision])
     }
 
     fn takes_part(&self) -> bool {

@@ -10,7 +10,7 @@ use super::node::DataNode;
 use super::{Bug, Config, Message, Position, ReplicaStatus, ReplicationMode, Timer};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime, debug_as_number};
 use crate::monitor::PrimarySecondaryEvent;
-use crate::process::{Context, Quorum, RequestId};
+use crate::process::{AbstractState, Context, Quorum, RequestId};
 use crate::protocols::moments;
 use crate::replication::{KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, NodeSet, SessionId};
 
@@ -103,6 +103,14 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
+    /// During a failover, the assignment has no primary, or a change of the assignment is pending.
+    pub(super) fn abstract_state(&self) -> AbstractState {
+        let known = self.assignment.filter(|_| self.is_leader);
+        let failover = known.map(|known| (known.primary.is_none(), self.register_client.change.is_some()));
+        let Assignment { epoch, revision, .. } = known.unwrap_or_default();
+        AbstractState::new(failover).with_terms([epoch.0]).with_positions([0, revision])
+    }
+
     pub(super) fn start(config: &Config, restarts: u64, ctx: &mut Context<impl DataNode>) -> Self {
         let Config { replicas, supervision_interval, .. } = *config;
         ctx.set_timer(Timer::Supervise, supervision_interval);

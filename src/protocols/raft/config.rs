@@ -1,7 +1,7 @@
 //! The scenario keys of Raft, their validation, and the planted bugs.
 
 use crate::base::SimDuration;
-use crate::base::keys::VariedValue::{self, Count, Flag, With, Word};
+use crate::base::keys::VariedValue::{self, Count, Flag, With, WithFaults, Word};
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, REORDERED_MESSAGES, Section, Settings, Variation, choices, settings,
 };
@@ -173,10 +173,10 @@ pub const VARIATIONS: &[Variation] = &[
     },
     // Without `check_quorum`, a leader that lost its majority still sends heartbeats, which block pre-votes.
     Variation { excluded_faults: &["admin"], ..Variation::new("pre_vote", &[Flag(true)]) },
-    Variation::new("membership", &[Word("single")]),
-    Variation::new("activation", &[Word("apply")]),
-    Variation::new("reads", &[Word("log"), Word("follower")]),
-    Variation { unless: &["step_clock", "stop_clock"], ..Variation::new("reads", &[Word("lease")]) },
+    Variation::new("membership", &[WithFaults(&Word("single"), &["admin"])]),
+    Variation::new("activation", &[WithFaults(&Word("apply"), &["admin"])]),
+    Variation::new("reads", &[Word("log"), WithFaults(&Word("follower"), &["delay", "duplicate"])]),
+    Variation { unless: &["step_clock", "stop_clock"], ..Variation::new("reads", &[LEASE_READS]) },
     Variation { requiring_faults: &["drift_clock"], ..Variation::new("drift_bound", &[Count(500_000)]) },
     Variation::new("snapshot_after", &[Count(20), Count(100), Count(500)]),
     Variation::new("snapshot_keep", &[Count(0), Count(10)]),
@@ -187,6 +187,10 @@ pub const VARIATIONS: &[Variation] = &[
     // Reordered messages cause log conflicts, after which the leader sends one message at a time.
     Variation { unless: &["reorder", REORDERED_MESSAGES], ..Variation::new("max_entries", FEW_ENTRIES) },
 ];
+
+/// A lease matters only if the leader loses its followers without noticing, or transfers its leadership.
+const LEASE_READS: VariedValue =
+    WithFaults(&Word("lease"), &["drift_clock", "slow_link", "partition", "admin"]);
 
 const WIDE_TIMEOUTS: VariedValue = With(&ms(200), &[("election_timeout_max", ms(600))]);
 const SPLIT_VOTES: VariedValue = With(&ms(150), &[("election_timeout_max", ms(190))]);

@@ -10,7 +10,7 @@ use super::{
 use crate::base::{ClientId, Damaged, DiskError, JournalId, NodeId, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::{self, LogEvent};
-use crate::process::{Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
 use crate::replication::quorum::majority_size;
 use crate::replication::{Configuration, KvMachine, KvRequest, KvResponse, NodeSet, SnapshotTransfer};
@@ -225,6 +225,22 @@ impl Process for Raft {
 
     fn leads(&self) -> Option<u64> {
         matches!(self.role, Role::Leader(_)).then_some(self.term.0)
+    }
+
+    fn abstract_state(&self, now: SimTime) -> AbstractState {
+        let (changed_at, members) = self.membership.latest_configuration();
+        let membership = (members.is_voter(self.id), members.is_joint(), changed_at > self.commit_index);
+        let activity = match &self.role {
+            Role::Leader(leader) => [self.commit_index >= leader.noop_index, leader.successor.is_some()],
+            _ => [self.leader.is_some(), self.incoming.is_some()],
+        };
+        let has_lease =
+            matches!(&self.role, Role::Leader(leader) if self.has_valid_lease(&leader.reads, now));
+        let committed_term = self.log.term_at_index(self.commit_index).unwrap_or_default();
+        AbstractState::new((std::mem::discriminant(&self.role), has_lease))
+            .with_flags((membership, activity))
+            .with_terms([self.term.0, self.log.last_term().0, committed_term.0])
+            .with_positions([self.log.last_index().0, changed_at.0])
     }
 
     fn takes_part(&self) -> bool {

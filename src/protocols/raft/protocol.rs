@@ -54,13 +54,16 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let config = RaftConfig::from_settings(&scenario.protocol_settings, scenario.nodes, &scenario.bugs);
+    let read_config =
+        |settings: &Settings| RaftConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
+    let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     let service = KvService { any_node_reads: matches!(config.reads, ReadMode::Follower | ReadMode::Stale) };
     let timeouts = (config.election_timeout_min, config.election_timeout_max);
     let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
     let (latency, vote) = (scenario.network.tail_latency(), scenario.estimate_vote_time(max_heartbeat_delay));
     Simulation::<Raft, _, _>::new(config)
+        .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(RaftAdmin::parse)

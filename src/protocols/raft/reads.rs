@@ -63,7 +63,8 @@ impl Raft {
 
     fn serve_read_as_leader(&mut self, read: Read, ctx: &mut Context<Self>) {
         let Role::Leader(leader) = &self.role else { return };
-        let skips_round = self.has_bug(Bug::ReadsUnconfirmed) || self.has_valid_lease(&leader.reads, ctx);
+        let skips_round =
+            self.has_bug(Bug::ReadsUnconfirmed) || self.has_valid_lease(&leader.reads, ctx.now());
         if skips_round && self.commit_index >= leader.noop_index {
             read.send_value(&self.machine, ctx);
             return ctx.report_moment(&moments::LEASE_READ, None);
@@ -71,14 +72,14 @@ impl Raft {
         self.queue_read(ReadRequester::Client(read), ctx);
     }
 
-    fn has_valid_lease(&self, reads: &PendingReads, ctx: &Context<Self>) -> bool {
+    pub(super) fn has_valid_lease(&self, reads: &PendingReads, now: SimTime) -> bool {
         let is_revoked = reads.is_lease_revoked && !self.has_bug(Bug::LeaseThroughTransfer);
         if self.config.reads != ReadMode::Lease || is_revoked {
             return false;
         }
         let drift_bound = if self.has_bug(Bug::LeaseIgnoresDrift) { 0 } else { self.config.drift_bound_ppm };
         let duration = calculate_lease_duration(self.config.election_timeout_min, drift_bound);
-        reads.confirmed_at.is_some_and(|at| ctx.now().since(at) < duration)
+        reads.confirmed_at.is_some_and(|at| now.since(at) < duration)
     }
 
     pub(super) fn queue_read(&mut self, reader: ReadRequester, ctx: &mut Context<Self>) {

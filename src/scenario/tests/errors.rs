@@ -140,8 +140,8 @@ fn invalid_node_ids_are_reported() {
         ("[[network.link]]\nfrom = [1, 1]", &[(3, 12, &["names node 1 twice"])]),
         ("[[network.link]]\nfrom = []", &[(3, 8, &["found an empty list"])]),
         (
-            "[[faults]]\nkind = \"partition\"\nat = \"1s\"\ngroups = [[0, 1], [1, 9]]",
-            &[(5, 20, &["names node 1 twice"]), (5, 23, &["from 0 to 4", "`9`"])],
+            "[[faults]]\nkind = \"partition\"\nat = \"1s\"\ngroups = [[1, 1], [1, 9]]",
+            &[(5, 15, &["names node 1 twice"]), (5, 23, &["from 0 to 4", "`9`"])],
         ),
         (
             "[[faults]]\nkind = \"partition\"\nat = \"1s\"\ngroups = [[0, 1]]",

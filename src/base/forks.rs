@@ -1,0 +1,134 @@
+//! A run can change its seed at given times. Two runs with the same first seeds are equal until they fork.
+
+use std::fmt;
+use std::str::FromStr;
+
+use super::keys::parse_duration;
+use super::{Seed, SimDuration, SimTime};
+
+/// All random choices from the time `at` on depend on `seed` instead of the earlier seed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Fork {
+    pub at: SimTime,
+    pub seed: Seed,
+}
+
+/// A seed and its forks identify a run.
+///
+/// ```
+/// use atropos::base::{ForkedSeed, Seed};
+///
+/// // The run begins with the seed 0x2a, and continues with the seed 0x77 after 1.5 s.
+/// let forked: ForkedSeed = "0x2a+0x77@1.5s".parse()?;
+/// assert_eq!((forked.seed, forked.last_seed()), (Seed(0x2a), Seed(0x77)));
+/// # Ok::<(), String>(())
+/// ```
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
+pub struct ForkedSeed {
+    pub seed: Seed,
+    /// Invariant: the times increase, and are above zero.
+    pub forks: Vec<Fork>,
+}
+
+impl ForkedSeed {
+    /// The text of a seed is the name of a results folder, and a file name has at most 255 bytes.
+    pub const MAX_FORKS: usize = 6;
+
+    pub fn new(seed: Seed, forks: &[Fork]) -> Self {
+        ForkedSeed { seed, forks: forks.to_vec() }
+    }
+
+    /// Returns the seed that determines the end of the run.
+    pub fn last_seed(&self) -> Seed {
+        self.forks.last().map_or(self.seed, |fork| fork.seed)
+    }
+}
+
+impl From<Seed> for ForkedSeed {
+    fn from(seed: Seed) -> Self {
+        ForkedSeed::new(seed, &[])
+    }
+}
+
+impl PartialEq<Seed> for ForkedSeed {
+    fn eq(&self, seed: &Seed) -> bool {
+        self.seed == *seed && self.forks.is_empty()
+    }
+}
+
+impl FromStr for ForkedSeed {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let Some((seed, forks)) = text.split_once('+').filter(|(seed, _)| !seed.is_empty()) else {
+            return text.parse::<Seed>().map(ForkedSeed::from);
+        };
+        let mut forked = ForkedSeed::from(seed.parse::<Seed>()?);
+        for fork in forks.split('+') {
+            let expected = || format!("`{fork}` is not a fork: expected SEED@TIME, as in 0x2a+0x77@1.5s");
+            let (seed, time) = fork.split_once('@').ok_or_else(expected)?;
+            let at = SimTime::ZERO + parse_duration(time).map_err(|why| format!("in `{fork}`: {why}"))?;
+            let earlier = forked.forks.last().map_or(SimTime::ZERO, |fork| fork.at);
+            if at <= earlier {
+                return Err(format!("the fork `{fork}` must be later than {}", format_seconds(earlier)));
+            }
+            forked.forks.push(Fork { at, seed: seed.parse()? });
+        }
+        match forked.forks.len() {
+            count if count > Self::MAX_FORKS => {
+                Err(format!("a seed has at most {} forks, found {count}", Self::MAX_FORKS))
+            }
+            _ => Ok(forked),
+        }
+    }
+}
+
+impl fmt::Display for ForkedSeed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.seed)?;
+        self.forks.iter().try_for_each(|Fork { at, seed }| write!(f, "+{seed}@{}", format_seconds(*at)))
+    }
+}
+
+/// The text is exact, and has no spaces or trailing zeros.
+fn format_seconds(time: SimTime) -> String {
+    const SECOND: u64 = SimDuration::from_secs(1).as_ns();
+    let text = format!("{}.{:09}", time.as_ns() / SECOND, time.as_ns() % SECOND);
+    format!("{}s", text.trim_end_matches('0').trim_end_matches('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use quickcheck::quickcheck;
+
+    use super::*;
+
+    quickcheck! {
+        fn forked_seed_is_parsed_from_its_text(seed: u64, forks: Vec<(u32, u64)>) -> bool {
+            let mut forked = ForkedSeed::from(Seed(seed));
+            let mut at = SimTime::ZERO;
+            for (gap, seed) in forks.into_iter().take(ForkedSeed::MAX_FORKS) {
+                at += SimDuration::from_ns(u64::from(gap) * 1_000 + 1);
+                forked.forks.push(Fork { at, seed: Seed(seed) });
+            }
+            forked.to_string().len() < 255 && forked.to_string().parse() == Ok(forked)
+        }
+    }
+
+    #[test]
+    fn invalid_forks_are_explained() {
+        for (text, expected) in [
+            ("+1", "`+1` is not a seed"),
+            ("1+2", "`2` is not a fork"),
+            ("1+", "`` is not a fork"),
+            ("1+x@1s", "`x` is not a seed"),
+            ("1+2@soon", "in `2@soon`: "),
+            ("1+2@0s", "must be later than 0s"),
+            ("1+2@10s+3@1.5s", "the fork `3@1.5s` must be later than 10s"),
+            ("0+1@1s+2@2s+3@3s+4@4s+5@5s+6@6s+7@7s", "at most 6 forks, found 7"),
+        ] {
+            let error = text.parse::<ForkedSeed>().unwrap_err();
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+}

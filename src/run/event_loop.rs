@@ -1,0 +1,250 @@
+//! Executes the events of a run until it ends, and passes them to the monitors, the history and the watcher.
+
+use std::fmt;
+
+use super::fault_occurrences::FaultRecorder;
+use super::limits::{RunLimitChecker, RunProgress};
+use super::liveness::LivenessChecker;
+use super::outcome::{CheckResult, LIVENESS};
+use super::states::StateRecorder;
+use super::trace::{TraceLine, Watcher, format_event};
+use crate::base::{ClientId, NodeId, Seed, SimDuration, SimTime};
+use crate::check::{Online, ReportedOperation, SelectedModel, Verdict};
+use crate::engine::{Happening, Observer, World};
+use crate::history::{self, Recorder};
+use crate::monitor::{CONVERGENCE, Monitor};
+use crate::process::{Client, Process};
+use crate::scenario::{LivenessSettings, Scenario, sections};
+
+/// Limits the memory of the consistency check during a run to a few tens of megabytes.
+const MAX_STATES: usize = 1 << 16;
+
+#[derive(PartialEq)]
+pub(super) enum RunEnd {
+    /// The run reached its duration, or the watcher ended the run.
+    Duration,
+    Violation,
+    Limit(String),
+    /// With `liveness.stop_at_recovery`, the cluster recovered early and passed these checks.
+    Recovered(Vec<CheckResult>),
+    /// With `liveness.stop_at_recovery`, too few nodes are left for a recovery.
+    NoQuorum,
+}
+
+/// With `liveness.stop_at_recovery`, the run checks at this interval whether the cluster has recovered.
+const RECOVERY_INTERVAL: SimDuration = SimDuration::from_ms(250);
+
+pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
+    scenario: &Scenario,
+    seed: Seed,
+    quorum: usize,
+    world: &mut World<P, C>,
+    observer: &mut RunObserver<'_, M>,
+) -> RunEnd {
+    let end = SimTime::ZERO + scenario.duration;
+    let mut limits = RunLimitChecker::new(scenario.limits);
+    let mut forks = scenario.forks_of_seed(seed).iter().filter(|fork| fork.at <= end).peekable();
+    let mut recovery_check = find_first_recovery_check(scenario);
+    let ending = loop {
+        let pause = recovery_check.filter(|at| *at < end).unwrap_or(end);
+        let fork = forks.next_if(|fork| fork.at <= pause);
+        let until = fork.map_or(pause, |fork| SimTime::from_ns(fork.at.as_ns().saturating_sub(1)));
+        // If the last event of a run is a cancelled timer, the next event runs instead. Digests depend on this.
+        let hard_end = if until == end { SimTime::MAX } else { until };
+        if let Some(ending) = execute_events(world, observer, &mut limits, [until, hard_end]) {
+            break ending;
+        }
+        if let Some(fork) = fork {
+            world.fork(*fork, observer);
+        } else if pause == end {
+            break RunEnd::Duration;
+        } else if let Some(ending) = check_recovery(world, observer, quorum, pause) {
+            break ending;
+        } else {
+            recovery_check = Some(pause + RECOVERY_INTERVAL);
+        }
+    };
+    // After `on_check_step`, the watcher attributes a panic to the checks, not to an event.
+    observer.watcher.on_check_step();
+    ending
+}
+
+/// If clients stop early, their final reads and the comparison of the replicas need the whole run.
+fn find_first_recovery_check(scenario: &Scenario) -> Option<SimTime> {
+    let settings = LivenessSettings::from_settings(&scenario.section_settings(&sections::LIVENESS));
+    let healing = scenario.liveness.healing.filter(|_| settings.stops_at_recovery)?;
+    scenario.clients.until.is_none().then_some(healing.at + RECOVERY_INTERVAL * 2)
+}
+
+fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
+    world: &World<P, C>,
+    observer: &RunObserver<'_, M>,
+    quorum: usize,
+    now: SimTime,
+) -> Option<RunEnd> {
+    if world.has_delayed_messages() {
+        return None;
+    }
+    if world.check_availability_of_quorums(quorum).is_err() {
+        return Some(RunEnd::NoQuorum);
+    }
+    let since = SimTime::from_ns(now.as_ns() - RECOVERY_INTERVAL.as_ns());
+    let is_connected = |client| world.can_client_reach_quorums(ClientId(client as u32), quorum);
+    let connected = world.find_nodes_connected_to_leader();
+    let convergence = observer.monitor.convergence(since, &connected);
+    let has_converged = convergence.as_ref().is_none_or(|result| result.is_ok() && !connected.is_empty());
+    let passed = convergence.map(|_| CONVERGENCE.name).into_iter().chain([LIVENESS]);
+    let passed = passed.map(|name| CheckResult { name, verdict: Verdict::Valid, detail: None, at: None });
+    let has_recovered = has_converged && observer.liveness.has_served_all_clients(since, is_connected);
+    has_recovered.then(|| RunEnd::Recovered(passed.collect()))
+}
+
+/// Executes all events until the time `end`. No event after `hard_end` runs. Returns `None` if the run can
+/// continue.
+fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
+    world: &mut World<P, C>,
+    observer: &mut RunObserver<'_, M>,
+    limits: &mut RunLimitChecker,
+    [end, hard_end]: [SimTime; 2],
+) -> Option<RunEnd> {
+    while let Some(next) = world.next_due_time().filter(|time| *time <= end) {
+        let (events, pending) = (world.counters().events, world.pending());
+        let progress = RunProgress { next, events, pending, operations: observer.recorder.invoked };
+        let limit = limits.find_reached_limit(progress, || world.find_next_receiver()).or_else(|| {
+            let measure = || world.count_bytes_in_transit();
+            limits.find_reached_message_limit(world.now(), world.count_sent_bytes(), measure)
+        });
+        if limit.is_some() {
+            return limit.map(RunEnd::Limit);
+        }
+        observer.event += 1;
+        if !world.step_until(hard_end, observer) && end == hard_end {
+            observer.event -= 1;
+            break;
+        }
+        if let Some(states) = &mut observer.states {
+            states.record_pending_moments(world, observer.event);
+        }
+        // The backlog is measured during the run, because clients may stop before the run ends.
+        if observer.event.is_multiple_of(EVENTS_PER_BACKLOG) && observer.liveness.is_active(world.now()) {
+            observer.backlog = observer.backlog.max(world.find_longest_inbox());
+        }
+        if observer.impossible.is_some() || observer.monitor.is_violated() {
+            return Some(RunEnd::Violation);
+        }
+        if !observer.watcher.on_event(world.digest()) {
+            let Some(limit) = observer.watcher.describe_reached_limit() else {
+                return Some(RunEnd::Duration);
+            };
+            let place =
+                world.find_next_receiver().map_or(String::new(), |to| format!(", before an event at {to}"));
+            return Some(RunEnd::Limit(format!("the run was cut short at {}{place}: {limit}", world.now())));
+        }
+    }
+    None
+}
+
+pub(super) struct RunObserver<'w, M> {
+    pub(super) monitor: M,
+    pub(super) recorder: Recorder,
+    pub(super) faults: FaultRecorder,
+    pub(super) watcher: &'w mut dyn Watcher,
+    traces: bool,
+    /// True if the watcher needs observations or their trace lines.
+    forwards_observations: bool,
+    role_starts: &'w [NodeId],
+    event: u64,
+    pub(super) liveness: LivenessChecker,
+    /// The backlog is the time that a node needs to serve all waiting requests.
+    pub(super) backlog: Option<(SimDuration, NodeId)>,
+    /// Checks each operation as soon as it completes.
+    online: Option<Box<Online>>,
+    pub(super) impossible: Option<ReportedOperation>,
+    pub(super) states: Option<Box<StateRecorder>>,
+}
+
+impl<'w, M> RunObserver<'w, M> {
+    pub(super) fn new(
+        scenario: &'w Scenario,
+        seed: Seed,
+        monitor: M,
+        liveness: LivenessChecker,
+        model: &SelectedModel,
+        watcher: &'w mut dyn Watcher,
+    ) -> Self {
+        let last_fork = scenario.forks_of_seed(seed).last().map_or(SimTime::ZERO, |fork| fork.at);
+        let period = (last_fork, scenario.liveness.healing.map_or(SimTime::MAX, |healing| healing.at));
+        RunObserver {
+            monitor,
+            recorder: Recorder::default(),
+            faults: FaultRecorder::default(),
+            traces: watcher.traces(),
+            forwards_observations: watcher.traces() || watcher.listens(),
+            watcher,
+            role_starts: &scenario.role_starts,
+            event: 0,
+            liveness,
+            backlog: None,
+            online: scenario.stops_at_violation.then(|| Box::new(model.create_online_check(MAX_STATES))),
+            impossible: None,
+            states: scenario.records_states.then(|| Box::new(StateRecorder::new(scenario.nodes, period))),
+        }
+    }
+
+    #[cold]
+    fn forward_observation(&mut self, at: SimTime, node: NodeId, observation: &dyn fmt::Debug) {
+        self.watcher.on_observation(observation);
+        if self.traces {
+            let text = format_event(node, observation, self.role_starts);
+            let place = node.to_string();
+            self.watcher.on_line(TraceLine { event: self.event, time: at, kind: "observe", place, text });
+        }
+    }
+}
+
+const EVENTS_PER_BACKLOG: u64 = 1 << 12;
+
+impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> {
+    fn traces(&self) -> bool {
+        self.traces
+    }
+
+    fn listens(&self) -> bool {
+        true
+    }
+
+    fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {
+        self.faults.record_fault(at, happening);
+        if let Some(states) = &mut self.states {
+            states.on_happening(at, happening);
+        }
+        if let Happening::Crashed { node, .. } = happening {
+            self.monitor.on_crash(at, *node);
+        }
+        if self.traces {
+            self.watcher.on_line(TraceLine::new(self.event, at, happening, self.role_starts));
+        }
+    }
+
+    fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {
+        self.monitor.observe(at, node, observation);
+        if self.forwards_observations {
+            self.forward_observation(at, node, observation);
+        }
+    }
+
+    fn on_operation(&mut self, event: history::Event) {
+        if self.traces {
+            let key = event.key.as_ref().map_or(String::new(), |key| format!(" key {key}"));
+            let text = format!("{} {}{key} {}", event.kind.name(), event.f, event.value);
+            let (time, place) = (event.time.unwrap_or_default(), format!("process {}", event.process));
+            self.watcher.on_line(TraceLine { event: self.event, time, kind: "operation", place, text });
+        }
+        self.liveness.observe(&event);
+        if let Some(online) = &mut self.online {
+            // If the history is malformed, the check after the run reports the error.
+            self.impossible = self.impossible.take().or(online.push(&event).unwrap_or(None));
+        }
+        self.recorder.push(event);
+    }
+}
