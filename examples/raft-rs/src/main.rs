@@ -2,6 +2,7 @@
 
 mod admin;
 mod command;
+mod members;
 mod message;
 mod node;
 mod reads;
@@ -39,6 +40,7 @@ const RAFT_RS: Protocol = {
         .with_tolerated_faults(TOLERATED_FAULTS)
         .with_checks(concat_slices![LogMonitors::CHECKS, run::CHECKS]);
     protocol.spec.message_kinds = concat_slices![Message::KINDS, KvService::MESSAGE_KINDS];
+    protocol.spec.idle = admin::find_problem;
     protocol
 };
 

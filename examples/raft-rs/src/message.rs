@@ -9,6 +9,7 @@ use protobuf::Message as _;
 use raft::eraftpb::{self, Entry, MessageType};
 
 use crate::command;
+use crate::members::{Goal, decode_change};
 use crate::store::Snapshot;
 
 #[derive(Clone)]
@@ -16,6 +17,8 @@ pub struct Message {
     pub inner: eraftpb::Message,
     /// The state machine of a `MsgSnapshot`, because `KvMachine` cannot be converted to bytes.
     pub snapshot: Option<Arc<Snapshot>>,
+    /// The membership change that the receiver of a `MsgTimeoutNow` continues.
+    pub goal: Option<Box<Goal>>,
 }
 
 macro_rules! message_kinds {
@@ -62,6 +65,7 @@ impl Hash for Message {
     fn hash<H: Hasher>(&self, state: &mut H) {
         hash_encoded(&self.inner, state);
         self.snapshot.hash(state);
+        self.goal.iter().for_each(|goal| goal.hash(state));
     }
 }
 
@@ -93,19 +97,27 @@ impl Debug for Message {
         if let Some(snapshot) = &self.snapshot {
             fields.field("snapshot", snapshot);
         }
+        if let Some(goal) = &self.goal {
+            fields.field("goal", goal);
+        }
         fields.finish()
     }
 }
 
-/// Shows the requests in entries instead of their bytes.
+/// Shows the requests and membership changes in entries instead of their bytes.
 pub struct DebugEntries<'a>(pub &'a [Entry]);
 
 impl Debug for DebugEntries<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let entries = self.0.iter().map(|entry| {
-            let request = (!entry.data.is_empty()).then(|| command::decode(&entry.data));
-            (entry.index, (entry.term, request))
-        });
-        f.debug_map().entries(entries).finish()
+        let mut map = f.debug_map();
+        for entry in self.0 {
+            if let Some(change) = decode_change(entry) {
+                map.entry(&entry.index, &(entry.term, format_args!("ConfChangeV2 {{ {change:?} }}")));
+            } else {
+                let request = (!entry.data.is_empty()).then(|| command::decode(&entry.data));
+                map.entry(&entry.index, &(entry.term, request));
+            }
+        }
+        map.finish()
     }
 }

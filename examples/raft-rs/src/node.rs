@@ -14,18 +14,19 @@ use atropos::base::{Damaged, Digest};
 use atropos::history::Value;
 use atropos::monitor::{self, LogEvent};
 use atropos::prelude::*;
-use atropos::process::BootKind;
+use atropos::process::{BootKind, Quorum};
 use atropos::protocols::kv_log::Read;
 use atropos::replication::{KvMachine, KvRequest, KvResponse};
-use raft::eraftpb::{self, ConfState, Entry, MessageType};
+use raft::eraftpb::{self, ConfChangeV2, ConfState, Entry, EntryType, MessageType};
 use raft::{INVALID_ID, ProgressState, RawNode, Ready, SnapshotStatus, StateRole};
 use slog::{Discard, Logger, o};
 
-use crate::admin::Transfer;
+use crate::admin::Admin;
 use crate::command;
+use crate::members::{self, MembershipChange};
 use crate::message::Message;
 use crate::reads::Reads;
-use crate::settings::Config;
+use crate::settings::{Config, LeaderRemoval};
 use crate::store::{LogStore, Record, Snapshot};
 
 pub struct Node {
@@ -34,6 +35,9 @@ pub struct Node {
     machine: KvMachine,
     /// The index of the last entry that `machine` has applied.
     applied: u64,
+    /// The configuration at the index `applied`.
+    members: ConfState,
+    change: MembershipChange,
     proposals: VecDeque<Proposal>,
     reads: Reads,
     /// Writes that are not durable yet, each with the number of its `Ready`.
@@ -66,7 +70,7 @@ pub enum Timer {
 }
 
 /// The library reserves the id 0.
-fn to_library_id(node: NodeId) -> u64 {
+pub fn to_library_id(node: NodeId) -> u64 {
     u64::from(node.0) + 1
 }
 
@@ -80,13 +84,12 @@ impl Process for Node {
     type Record = Record;
     type Request = KvRequest;
     type Response = KvResponse;
-    type Admin = Transfer;
+    type Admin = Admin;
     type Observation = LogEvent;
     type Timer = Timer;
 
     fn start(config: &Config, mut boot: Boot<Record>, ctx: &mut Context<Self>) -> Self {
-        let voters: Vec<u64> = (0..config.nodes).map(|node| to_library_id(NodeId(node))).collect();
-        let mut store = LogStore::new(ConfState::from((voters, Vec::new())));
+        let mut store = LogStore::new(config.initial_members());
         let mut is_intact = boot.kind != BootKind::Replacement;
         for record in boot.take(JournalId::default()) {
             match record {
@@ -108,7 +111,8 @@ impl Process for Node {
         if let Some(snapshot) = &snapshot {
             observe_snapshot(snapshot, ctx);
         }
-        observe_entries(store.entries_after_snapshot(), ctx);
+        observe_entries(store.entries_after(applied), applied, ctx);
+        let members = store.members().clone();
 
         let settings = raft::Config { id: to_library_id(ctx.id()), applied, ..config.library.clone() };
         let library = RawNode::new(&settings, store, &Logger::root(Discard, o!()))
@@ -121,6 +125,8 @@ impl Process for Node {
             library,
             machine,
             applied,
+            members,
+            change: MembershipChange::default(),
             proposals: VecDeque::new(),
             reads: Reads::default(),
             unsynced: VecDeque::new(),
@@ -146,6 +152,9 @@ impl Process for Node {
             return;
         }
         self.received_snapshot = message.snapshot;
+        if let Some(goal) = message.goal.filter(|goal| goal.term > self.library.raft.term) {
+            self.change = MembershipChange::new(*goal);
+        }
         // An error means that the library does not expect the message, for example after a role change.
         let _ = self.library.step(message.inner);
         self.process_results(ctx);
@@ -178,17 +187,29 @@ impl Process for Node {
         self.process_results(ctx);
     }
 
-    fn on_admin(&mut self, Transfer(to): Transfer, ctx: &mut Context<Self>) {
+    fn on_admin(&mut self, command: Admin, ctx: &mut Context<Self>) {
         if self.leads().is_none() {
             return;
         }
         let raft = &self.library.raft;
-        let followers = raft.prs().iter().filter(|(id, _)| **id != raft.id);
-        let latest = followers.max_by_key(|(id, progress)| (progress.matched, **id)).map(|(id, _)| *id);
-        if let Some(to) = to.map(to_library_id).or(latest) {
-            self.library.transfer_leader(to);
-            self.process_results(ctx);
+        match command {
+            Admin::Transfer(to) => {
+                let is_candidate = |id: &u64| *id != raft.id && self.members.voters.contains(id);
+                let followers = raft.prs().iter().filter(|(id, _)| is_candidate(id));
+                let latest = followers.max_by_key(|(id, progress)| (progress.matched, **id));
+                let Some(to) = to.map(to_library_id).or(latest.map(|(id, _)| *id)) else { return };
+                self.library.transfer_leader(to);
+            }
+            // The members are about to change, so they are no base for a goal.
+            Admin::Change(_) if raft.has_pending_conf() || !self.members.voters_outgoing.is_empty() => return,
+            Admin::Change(change) => {
+                let draw = |count: usize| ctx.random().between(0, count as u64 - 1) as usize;
+                let goal = change.to_goal(&self.members, self.config.nodes, raft.term, draw);
+                let Some(goal) = goal else { return };
+                self.change = MembershipChange::new(goal);
+            }
         }
+        self.process_results(ctx);
     }
 
     fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
@@ -222,7 +243,18 @@ impl Process for Node {
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
-        vec![(0..self.config.nodes).map(NodeId).collect()]
+        let sets = members::list_voter_sets(&self.members, self.library.store().entries_after(self.applied));
+        sets.into_iter().map(|set| set.into_iter().filter_map(from_library_id).collect()).collect()
+    }
+
+    /// A removed node can have outdated members. If a majority of these members is available, one of them
+    /// stores the next change, so the latest log decides.
+    fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
+        let (_, latest) = available.iter().max_by_key(|(_, node)| {
+            let log = &node.library.raft.raft_log;
+            (log.last_term(), log.last_index(), node.applied)
+        })?;
+        Some(latest.electorates().into_iter().map(|set| Quorum::majority("voting members", set)).collect())
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
@@ -232,7 +264,10 @@ impl Process for Node {
     fn waits_for(&self) -> Option<String> {
         let raft = &self.library.raft;
         let (commit, last) = (raft.raft_log.committed, raft.raft_log.last_index());
-        let progress = format!("in term {}, {commit} of {last} entries committed", raft.term);
+        let mut progress = format!("in term {}, {commit} of {last} entries committed", raft.term);
+        if !members::is_voter(&self.members, raft.id) {
+            progress += ", and has no vote";
+        }
         Some(match (self.has_stopped, self.installing, from_library_id(raft.leader_id)) {
             (true, ..) => return None,
             (_, Some(_), _) => "waits until a snapshot is durable".to_owned(),
@@ -248,6 +283,7 @@ impl Node {
         loop {
             self.report_role(ctx);
             self.reads.send_requests(&mut self.library);
+            self.change.advance(&mut self.library, &self.members, &self.config);
             if self.installing.is_some() || !self.library.has_ready() {
                 break;
             }
@@ -272,7 +308,7 @@ impl Node {
         self.report_commit_index(ctx);
         for inner in ready.take_persisted_messages() {
             // `Context::send` waits until all earlier writes are durable.
-            ctx.send(receiver(&inner), Message { inner, snapshot: None });
+            ctx.send(receiver(&inner), self.wrap(inner));
         }
         let committed = ready.take_committed_entries();
         self.library.advance_append_async(ready);
@@ -295,7 +331,7 @@ impl Node {
             // Only the commit index has changed. After a crash, the node can learn it again.
             ctx.write(record);
         }
-        observe_entries(&entries, ctx);
+        observe_entries(&entries, self.library.raft.raft_log.committed, ctx);
     }
 
     fn install_snapshot(&mut self, ready: &mut Ready, ctx: &mut Context<Self>) {
@@ -309,27 +345,44 @@ impl Node {
         self.unsynced.push_back((write, ready.number()));
         self.installing = Some(write);
         (self.machine, self.applied) = (snapshot.machine.clone(), snapshot.index);
+        self.members = snapshot.members.clone();
         observe_snapshot(&snapshot, ctx);
-        observe_entries(&entries, ctx);
+        observe_entries(&entries, self.library.raft.raft_log.committed, ctx);
     }
 
     /// A leader does not wait for its own disk (dissertation of Ongaro, §10.2.1).
     fn send_as_leader(&mut self, inner: eraftpb::Message, ctx: &mut Context<Self>) {
         let to = receiver(&inner);
         if inner.get_msg_type() == MessageType::MsgSnapshot {
-            let snapshot = self.library.store().latest_snapshot().cloned();
             self.sent_snapshots.push((inner.to, 4 * self.config.library.election_tick));
             // The snapshot itself must be durable on the leader.
-            ctx.send(to, Message { inner, snapshot });
+            ctx.send(to, self.wrap(inner));
         } else {
-            ctx.send_now(to, Message { inner, snapshot: None });
+            ctx.send_now(to, self.wrap(inner));
         }
+    }
+
+    fn wrap(&self, inner: eraftpb::Message) -> Message {
+        let (mut snapshot, mut goal) = (None, None);
+        match inner.get_msg_type() {
+            MessageType::MsgSnapshot => {
+                let index = inner.get_snapshot().get_metadata().index;
+                snapshot = self.library.store().find_snapshot(index).cloned();
+            }
+            MessageType::MsgTimeoutNow => goal = self.change.goal_for_successor().map(Box::new),
+            _ => {}
+        }
+        Message { inner, snapshot, goal }
     }
 
     fn apply(&mut self, committed: &[Entry], ctx: &mut Context<Self>) {
         for entry in committed {
+            let change = members::decode_change(entry);
+            if let Some(change) = &change {
+                self.apply_change(change);
+            }
             // A new leader appends an entry without data.
-            let has_request = !entry.data.is_empty();
+            let has_request = change.is_none() && !entry.data.is_empty();
             let response = has_request.then(|| command::apply(&entry.data, &mut self.machine)).flatten();
             self.applied = entry.index;
             if ctx.has_monitors() {
@@ -343,16 +396,34 @@ impl Node {
         }
         if !committed.is_empty() {
             self.library.advance_apply_to(self.applied);
-            self.compact_log_if_long(ctx);
+            self.take_snapshot_if_due(ctx);
         }
         self.reads.answer(self.applied, &self.machine, ctx);
     }
 
-    fn compact_log_if_long(&mut self, ctx: &mut Context<Self>) {
+    fn apply_change(&mut self, change: &ConfChangeV2) {
+        self.members = self.library.apply_conf_change(change).expect("a leader proposes only valid changes");
+        let raft = &mut self.library.raft;
+        let is_removed_leader = raft.state == StateRole::Leader && !members::is_voter(&self.members, raft.id);
+        // The library would stay leader, and panic at its next commit. The node keeps running as a follower,
+        // because voters that have not applied the removal can need its vote.
+        if is_removed_leader && self.config.leader_removal != LeaderRemoval::Stay {
+            raft.become_follower(raft.term, INVALID_ID);
+        }
+    }
+
+    /// A snapshot after each membership change stores the members atomically with the applied index. A new
+    /// member also needs this snapshot, because the library rejects a snapshot that does not list the receiver.
+    fn take_snapshot_if_due(&mut self, ctx: &mut Context<Self>) {
         let store = self.library.mut_store();
         let covered = store.latest_snapshot().map_or(0, |snapshot| snapshot.index);
-        if self.applied - covered >= self.config.snapshot_after {
-            store.take_snapshot(self.applied, self.config.snapshot_keep, self.machine.clone());
+        if self.applied - covered >= self.config.snapshot_after || *store.members() != self.members {
+            store.take_snapshot(
+                self.applied,
+                self.config.snapshot_keep,
+                self.machine.clone(),
+                self.members.clone(),
+            );
             ctx.compact(store.to_records());
         }
     }
@@ -425,7 +496,9 @@ impl Node {
     }
 
     fn redirect(&self, client: ClientId, id: RequestId, ctx: &mut Context<Self>) {
-        let leader = from_library_id(self.library.raft.leader_id);
+        let raft = &self.library.raft;
+        // A removed node gets no more messages, so its leader can be outdated forever.
+        let leader = from_library_id(raft.leader_id).filter(|_| raft.prs().get(raft.id).is_some());
         ctx.reply(client, id, KvResponse::NotLeader { leader });
     }
 
@@ -443,19 +516,26 @@ fn receiver(message: &eraftpb::Message) -> NodeId {
 fn compute_digest(entry: &Entry) -> u64 {
     let mut digest = Digest::new();
     digest.write(&entry.data);
+    if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
+        // The entry that leaves a joint configuration has the same data as the first entry of a leader.
+        digest.write_u8(1);
+    }
     digest.value()
 }
 
-fn observe_entries(entries: &[Entry], ctx: &mut Context<Node>) {
+fn observe_entries(entries: &[Entry], committed: u64, ctx: &mut Context<Node>) {
     if ctx.has_monitors() {
         for entry in entries {
             let (index, term, digest) = (entry.index, entry.term, compute_digest(entry));
             ctx.observe(LogEvent::Appended { index, term, digest });
+            if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
+                ctx.observe(LogEvent::Configured { index, committed });
+            }
         }
     }
 }
 
 fn observe_snapshot(snapshot: &Snapshot, ctx: &mut Context<Node>) {
-    let Snapshot { index, term, machine } = snapshot;
+    let Snapshot { index, term, machine, .. } = snapshot;
     ctx.observe(LogEvent::Restored { index: *index, term: *term, state: machine.digest() });
 }

@@ -1,20 +1,34 @@
 //! The scenario table `[raft-rs]`. Most keys have the name that the library uses.
 
-use atropos::base::SimDuration;
 use atropos::base::keys::{
     Key, KeyKind, KeyProblem, Settings, Variation, VariedValue, format_exact_duration,
 };
+use atropos::base::{NodeId, SimDuration};
 use atropos::scenario::ValidationContext;
 use raft::ReadOnlyOption;
+use raft::eraftpb::{ConfChangeTransition, ConfState};
+
+use crate::node::to_library_id;
 
 #[derive(Clone)]
 pub struct Config {
     pub nodes: u32,
+    pub voters: u32,
+    /// `Auto` stands for simple changes, because such a proposal never contains a second change.
+    pub transition: ConfChangeTransition,
+    pub leader_removal: LeaderRemoval,
     pub tick: SimDuration,
     pub library: raft::Config,
     pub snapshot_after: u64,
     pub snapshot_keep: u64,
     pub max_sessions: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LeaderRemoval {
+    Transfer,
+    StepDown,
+    Stay,
 }
 
 pub const KEYS: &[Key] = &[
@@ -29,6 +43,10 @@ pub const KEYS: &[Key] = &[
     count("snapshot_after", 1..=1_000_000_000, "entries", "10000", "Number of entries between two snapshots of a node."),
     count("snapshot_keep", 0..=1_000_000_000, "entries", "1000", "Number of entries covered by the snapshot that stay in the log."),
     count("max_sessions", 1..=1_000_000, "sessions", "4096", "Maximum number of open client sessions."),
+    Key::new("voters", KeyKind::count(1..=1_000_000, "nodes"), "Number of initial voters, which are the first nodes. The other nodes are spares. By default, all nodes vote."),
+    Key::new("membership", KeyKind::Choice(&["joint", "single"]), "`joint`: the voters change through a joint configuration. `single`: each change adds or removes one voter.").with_default("\"joint\""),
+    Key::new("auto_leave", KeyKind::Bool, "If true, the library leaves a joint configuration by itself. If false, the leader proposes an empty change.").with_default("true"),
+    Key::new("leader_removal", KeyKind::Choice(&["transfer", "step-down", "stay"]), "`step-down`: a leader steps down when it applies its own removal. `transfer`: it also tries to transfer leadership before the removal. `stay`: no workaround; the library can panic.").with_default("\"transfer\""),
 ];
 
 const fn count(
@@ -53,6 +71,9 @@ pub const VARIATIONS: &[Variation] = &[
     ),
     Variation::new("snapshot_keep", &[VariedValue::Count(0), VariedValue::Count(10)]),
     Variation::new("max_sessions", &[VariedValue::Count(20)]),
+    Variation::new("membership", &[VariedValue::Word("single")]),
+    Variation::new("auto_leave", &[VariedValue::Flag(false)]),
+    Variation::new("leader_removal", &[VariedValue::Word("step-down")]),
 ];
 
 impl Config {
@@ -73,14 +94,32 @@ impl Config {
             read_only_option: if has_lease { ReadOnlyOption::LeaseBased } else { ReadOnlyOption::Safe },
             ..raft::Config::default()
         };
+        let transition = match (settings.text("membership").as_deref(), settings.bool("auto_leave")) {
+            (Some("single"), _) => ConfChangeTransition::Auto,
+            (_, Some(false)) => ConfChangeTransition::Explicit,
+            _ => ConfChangeTransition::Implicit,
+        };
+        let leader_removal = match settings.text("leader_removal").as_deref() {
+            Some("step-down") => LeaderRemoval::StepDown,
+            Some("stay") => LeaderRemoval::Stay,
+            _ => LeaderRemoval::Transfer,
+        };
         Config {
             nodes,
+            voters: settings.count("voters").map_or(nodes, |voters| voters as u32),
+            transition,
+            leader_removal,
             tick: settings.duration("tick").unwrap_or(SimDuration::from_ms(10)),
             library,
             snapshot_after: count("snapshot_after"),
             snapshot_keep: count("snapshot_keep"),
             max_sessions: count("max_sessions") as usize,
         }
+    }
+
+    /// Spares also start with this configuration, because the log contains only the changes to it.
+    pub fn initial_members(&self) -> ConfState {
+        ConfState::from(((0..self.voters).map(|node| to_library_id(NodeId(node))), []))
     }
 
     /// Returns the shortest and the longest election timeout.
@@ -100,8 +139,12 @@ pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyP
         let message = "`heartbeat_tick` must be less than `election_tick`, or followers start elections";
         return vec![KeyProblem::new("heartbeat_tick", message).conflicting_with("election_tick")];
     }
+    if let Some(nodes) = around.nodes.filter(|nodes| config.voters > *nodes) {
+        let message = format!("`voters` is {}, but must be at most `nodes`, which is {nodes}", config.voters);
+        return vec![KeyProblem::new("voters", message).conflicting_with("nodes")];
+    }
     let slow = around.min_round_trip(VOTE_BYTES).filter(|trip| trip.total() >= longest_timeout);
-    let Some(trip) = slow.filter(|_| config.nodes > 1) else { return Vec::new() };
+    let Some(trip) = slow.filter(|_| config.voters > 1) else { return Vec::new() };
     let [vote, timeout] = [trip.total(), longest_timeout].map(format_exact_duration);
     let message = format!(
         "no leader can be elected: a vote takes at least {vote}, and a candidate waits less than {timeout}"

@@ -12,12 +12,13 @@ use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use crate::message::{DebugEntries, hash_encoded};
 
-/// The state machine after the entry at `index`.
+/// The state machine and the members after the entry at `index`.
 #[derive(Clone)]
 pub struct Snapshot {
     pub index: u64,
     pub term: u64,
     pub machine: KvMachine,
+    pub members: ConfState,
 }
 
 impl Hash for Snapshot {
@@ -81,18 +82,27 @@ impl Payload for Record {
 
 /// The library reads its log here. The image can be ahead of the disk.
 pub struct LogStore {
-    members: ConfState,
+    initial_members: ConfState,
     hard_state: HardState,
     snapshot: Option<Arc<Snapshot>>,
+    /// A message that the library has created, but not handed out yet, can refer to this snapshot.
+    previous_snapshot: Option<Arc<Snapshot>>,
     /// Index and term of the last discarded entry, or 0.
     base: (u64, u64),
     entries: Vec<Entry>,
 }
 
 impl LogStore {
-    pub fn new(members: ConfState) -> Self {
+    pub fn new(initial_members: ConfState) -> Self {
         let hard_state = HardState::default();
-        LogStore { members, hard_state, snapshot: None, base: (0, 0), entries: Vec::new() }
+        LogStore {
+            initial_members,
+            hard_state,
+            snapshot: None,
+            previous_snapshot: None,
+            base: (0, 0),
+            entries: Vec::new(),
+        }
     }
 
     pub fn apply(&mut self, record: Record) {
@@ -126,9 +136,9 @@ impl LogStore {
     }
 
     /// Replaces the log up to `index` by a snapshot. The last `keep` of these entries stay in the log.
-    pub fn take_snapshot(&mut self, index: u64, keep: u64, machine: KvMachine) {
+    pub fn take_snapshot(&mut self, index: u64, keep: u64, machine: KvMachine, members: ConfState) {
         let term = self.term(index).expect("an applied entry is in the log");
-        self.snapshot = Some(Arc::new(Snapshot { index, term, machine }));
+        self.previous_snapshot = self.snapshot.replace(Arc::new(Snapshot { index, term, machine, members }));
         let base = index.saturating_sub(keep);
         if let Some(position) = self.position(base) {
             self.base = (base, self.entries[position].term);
@@ -140,10 +150,17 @@ impl LogStore {
         self.snapshot.as_ref()
     }
 
-    /// Returns the entries after the snapshot.
-    pub fn entries_after_snapshot(&self) -> &[Entry] {
-        let covered = self.snapshot.as_ref().and_then(|snapshot| self.position(snapshot.index + 1));
-        &self.entries[covered.unwrap_or(0)..]
+    pub fn find_snapshot(&self, index: u64) -> Option<&Arc<Snapshot>> {
+        self.snapshot.iter().chain(&self.previous_snapshot).find(|snapshot| snapshot.index == index)
+    }
+
+    /// Returns the members at the index of the latest snapshot, where a restarted node resumes applying.
+    pub fn members(&self) -> &ConfState {
+        self.snapshot.as_ref().map_or(&self.initial_members, |snapshot| &snapshot.members)
+    }
+
+    pub fn entries_after(&self, index: u64) -> &[Entry] {
+        &self.entries[self.position(index + 1).unwrap_or(0)..]
     }
 
     fn position(&self, index: u64) -> Option<usize> {
@@ -153,7 +170,7 @@ impl LogStore {
 
 impl Storage for LogStore {
     fn initial_state(&self) -> raft::Result<RaftState> {
-        Ok(RaftState::new(self.hard_state.clone(), self.members.clone()))
+        Ok(RaftState::new(self.hard_state.clone(), self.members().clone()))
     }
 
     fn entries(
@@ -193,7 +210,7 @@ impl Storage for LogStore {
         let mut snapshot = eraftpb::Snapshot::default();
         let metadata = snapshot.mut_metadata();
         (metadata.index, metadata.term) = (latest.index, latest.term);
-        metadata.set_conf_state(self.members.clone());
+        metadata.set_conf_state(latest.members.clone());
         Ok(snapshot)
     }
 }
