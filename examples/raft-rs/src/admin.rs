@@ -1,5 +1,7 @@
 //! Admin commands. They have the same names and arguments as the commands of the built-in Raft.
 
+use std::hash::{Hash, Hasher};
+
 use atropos::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
 use atropos::prelude::*;
 use raft::eraftpb::ConfState;
@@ -58,7 +60,7 @@ pub const COMMANDS: &[AdminCommand] = &[
     },
 ];
 
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Debug)]
 pub enum Admin {
     Transfer(Option<NodeId>),
     Change(Change),
@@ -71,6 +73,16 @@ pub enum Change {
     Remove(Option<NodeId>),
     Replace { out: Option<NodeId>, by: Option<NodeId> },
     Members(Vec<NodeId>),
+}
+
+/// The hash omits the variant, so that existing seeds with `transfer` keep their digests.
+impl Hash for Admin {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        match self {
+            Admin::Transfer(to) => to.hash(state),
+            Admin::Change(change) => change.hash(state),
+        }
+    }
 }
 
 impl Payload for Admin {}
