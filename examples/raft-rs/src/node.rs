@@ -89,7 +89,7 @@ impl Process for Node {
     type Timer = Timer;
 
     fn start(config: &Config, mut boot: Boot<Record>, ctx: &mut Context<Self>) -> Self {
-        let mut store = LogStore::new(config.initial_members());
+        let mut store = LogStore::new(config.initial_members(), config.initial_term);
         let mut is_intact = boot.kind != BootKind::Replacement;
         for record in boot.take(JournalId::default()) {
             match record {
@@ -114,7 +114,8 @@ impl Process for Node {
         observe_entries(store.entries_after(applied), applied, ctx);
         let members = store.members().clone();
 
-        let settings = raft::Config { id: to_library_id(ctx.id()), applied, ..config.library.clone() };
+        let (id, priority) = (to_library_id(ctx.id()), config.priority(ctx.id()));
+        let settings = raft::Config { id, priority, applied, ..config.library.clone() };
         let library = RawNode::new(&settings, store, &Logger::root(Discard, o!()))
             .unwrap_or_else(|error| panic!("the library does not start: {error}"));
         let mut node = Node {

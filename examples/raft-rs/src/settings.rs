@@ -17,6 +17,10 @@ pub struct Config {
     /// `Auto` stands for simple changes, because such a proposal never contains a second change.
     pub transition: ConfChangeTransition,
     pub leader_removal: LeaderRemoval,
+    /// Groups of nodes, from the highest priority to the lowest.
+    pub priorities: Vec<Vec<NodeId>>,
+    /// The term of a node with an empty disk.
+    pub initial_term: u64,
     pub tick: SimDuration,
     pub library: raft::Config,
     pub snapshot_after: u64,
@@ -47,6 +51,8 @@ pub const KEYS: &[Key] = &[
     Key::new("membership", KeyKind::Choice(&["joint", "single"]), "`joint`: the voters change through a joint configuration. `single`: each change adds or removes one voter.").with_default("\"joint\""),
     Key::new("auto_leave", KeyKind::Bool, "If true, the library leaves a joint configuration by itself. If false, the leader proposes an empty change.").with_default("true"),
     Key::new("leader_removal", KeyKind::Choice(&["transfer", "step-down", "stay"]), "`step-down`: a leader steps down when it applies its own removal. `transfer`: it also tries to transfer leadership before the removal. `stay`: no workaround; the library can panic.").with_default("\"transfer\""),
+    Key::new("priorities", KeyKind::NodeGroups, "Groups of nodes, from the highest election priority to the lowest. Nodes in no group belong to the last group. By default, all priorities are equal."),
+    Key::new("skip_term_zero", KeyKind::Bool, "If true, nodes with `priorities` start in term 1. In term 0, the library panics when it rejects a pre-vote.").with_default("true"),
 ];
 
 const fn count(
@@ -104,11 +110,15 @@ impl Config {
             Some("stay") => LeaderRemoval::Stay,
             _ => LeaderRemoval::Transfer,
         };
+        let priorities = settings.node_groups("priorities").unwrap_or_default();
+        let skips_term_zero = !priorities.is_empty() && settings.bool("skip_term_zero").unwrap_or(true);
         Config {
             nodes,
             voters: settings.count("voters").map_or(nodes, |voters| voters as u32),
             transition,
             leader_removal,
+            priorities,
+            initial_term: u64::from(skips_term_zero),
             tick: settings.duration("tick").unwrap_or(SimDuration::from_ms(10)),
             library,
             snapshot_after: count("snapshot_after"),
@@ -120,6 +130,11 @@ impl Config {
     /// Spares also start with this configuration, because the log contains only the changes to it.
     pub fn initial_members(&self) -> ConfState {
         ConfState::from(((0..self.voters).map(|node| to_library_id(NodeId(node))), []))
+    }
+
+    /// The lowest priority is 0, the default of the library.
+    pub fn priority(&self, node: NodeId) -> i64 {
+        self.priorities.iter().rev().position(|group| group.contains(&node)).unwrap_or(0) as i64
     }
 
     /// Returns the shortest and the longest election timeout.

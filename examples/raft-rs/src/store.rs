@@ -93,8 +93,8 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    pub fn new(initial_members: ConfState) -> Self {
-        let hard_state = HardState::default();
+    pub fn new(initial_members: ConfState, term: u64) -> Self {
+        let hard_state = HardState { term, ..HardState::default() };
         LogStore {
             initial_members,
             hard_state,
