@@ -74,4 +74,21 @@ mod tests {
     fn operators_transfer_leadership() {
         Registry::builtin().with(RAFT_RS).test("scenarios/transfer.toml").seeds(0..2).check();
     }
+
+    #[test]
+    fn operators_change_the_members() {
+        Registry::builtin().with(RAFT_RS).test("scenarios/members.toml").seeds(0..2).check();
+    }
+
+    #[test]
+    fn membership_changes_survive_random_faults() {
+        Registry::builtin().with(RAFT_RS).test("scenarios/members-swarm.toml").seeds(0..20).check();
+    }
+
+    #[test]
+    fn scenarios_reproduce_bugs_of_the_library() {
+        for name in ["leader-removal", "priority-term-zero", "priority-deadlock"] {
+            Registry::builtin().with(RAFT_RS).test(&format!("scenarios/{name}.toml")).seeds(0..2).check();
+        }
+    }
 }
