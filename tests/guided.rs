@@ -100,7 +100,19 @@ fn forks_of_a_scenario_apply_only_to_its_seed() {
     assert_eq!(run(&plain, &late).digest, digest(&plain, 1), "the fork is after the end");
 }
 
-const BUG: &str = "protocol = 'raft'\npreset = 'hunt'\nnodes = 3\nbugs = ['raft/votes-by-length']\n";
+#[test]
+fn fork_keeps_the_faults_and_settings_of_the_file() {
+    let outcome = |keys: &str| {
+        run(&read(&format!("protocol = 'raft'\npreset = 'hunt'\n{keys}")), &"1+2@1s".parse().unwrap())
+    };
+    assert!(outcome("").ended < time(10_000));
+    assert!(
+        outcome("faults = [{ kind = 'pause', target = 0, at = '10s', for = '1s' }]").ended > time(11_000)
+    );
+    assert_eq!(outcome("liveness.stop_at_recovery = false").ended, time(20_000));
+}
+
+const BUG: &str = "protocol = 'raft'\npreset = 'hunt'\nnodes = 3\nbugs = ['raft/amnesia']\n";
 
 #[test]
 fn guided_sweep_does_not_depend_on_threads() {
@@ -163,21 +175,20 @@ fn guided_shards_give_the_table_of_one_sweep() {
     assert!(too_many.err.contains("3 shards need at least 40001 seeds"), "{}", too_many.err);
 }
 
-const CRASH: &str =
-    "protocol = 'raft'\nduration = '20s'\nfaults = [{ kind = 'crash', target = 'leader', at = '1s' }]";
+const STOPS_AT_RECOVERY: &str = "protocol = 'raft'\nduration = '20s'\nliveness = { after = '2s', within = '5s', stop_at_recovery = true }";
 
 #[test]
 fn run_stops_only_after_the_cluster_has_recovered() {
-    let outcome = |keys: &str| {
-        let liveness = "liveness = { after = '2s', within = '5s', stop_at_recovery = true }";
-        run(&read(&format!("{CRASH}\n{liveness}\n{keys}")), &Seed(1).into())
-    };
+    let crash = "[[faults]]\nkind = 'crash'\ntarget = 'leader'\nat = '1s'";
+    let outcome = |keys: &str| run(&read(&format!("{STOPS_AT_RECOVERY}\n{keys}\n{crash}")), &Seed(1).into());
     let recovered = outcome("");
     assert!(recovered.verdict == Verdict::Valid && recovered.was_liveness_checked());
     assert!((time(2_400)..time(3_500)).contains(&recovered.ended), "{}", recovered.ended);
     // With equal timeouts and latencies, every election has a split vote.
     let stuck = outcome("bugs = ['raft/fixed-timeout']\nnetwork.latency = '1ms'\ndisk.sync = '1ms'");
     assert_eq!((stuck.violation().map(|check| check.name), stuck.ended), (Some("liveness"), time(20_000)));
+    let without_quorum = outcome("[[faults]]\nkind = 'replace'\ntarget = [0, 1, 2]\nat = '1.5s'");
+    assert!(!without_quorum.was_liveness_checked() && without_quorum.ended < time(3_000));
     assert_eq!(outcome("clients.until = '15s'").ended, time(20_000));
 }
 
@@ -193,41 +204,50 @@ fn clients_skip_operations_only_while_the_cluster_is_calm() {
     assert!((0.1..0.2).contains(&calm) && disturbed == 1.0, "{calm} {disturbed}");
 }
 
-/// Prints the rarest pairs with `--nocapture`.
+/// Counts the seeds of 1,000 that select both a value of a setting and a kind of fault. With `--nocapture`, the test
+/// prints the rarest pairs.
 #[test]
 fn every_setting_meets_every_compatible_fault() {
-    for (name, section) in
-        [("hunt/raft", "[raft]"), ("hunt/multi-paxos", "[multi-paxos]"), ("hunt/paxos", "[paxos]")]
-    {
-        let scenario = shipped::scenario(name, &[]);
+    for protocol in ["raft", "multi-paxos", "paxos", "primary-secondary", "abd"] {
+        let scenario = shipped::scenario(&format!("hunt/{protocol}"), &[]);
         let swarm = scenario.swarm.as_ref().unwrap();
-        let mut pairs: BTreeMap<(String, &str), u64> = BTreeMap::new();
+        let kinds: Vec<&str> =
+            swarm.kinds.iter().copied().filter(|kind| swarm.may_select_fault_kind(kind)).collect();
+        let mut pairs: BTreeMap<(&str, String, &str), u64> = BTreeMap::new();
         for seed in (0..1_000).map(Seed) {
-            let drawn = create_scenario_for_seed(&scenario, seed);
-            let table = &drawn.tables.iter().find(|table| table.header == section).unwrap().settings;
+            let (drawn, selected) =
+                (create_scenario_for_seed(&scenario, seed), swarm.select_fault_kinds(seed));
             let is_varied = |key: &str| swarm.variations.iter().any(|variation| variation.key == key);
-            let mut kinds = swarm.select_fault_kinds(seed);
-            kinds.sort_unstable();
-            kinds.dedup();
-            for (key, value) in table.iter().filter(|(key, _)| is_varied(key)) {
-                kinds
-                    .iter()
-                    .for_each(|kind| *pairs.entry((format!("{key} = {value}"), kind)).or_default() += 1);
+            for (key, value) in drawn.protocol_settings.iter().filter(|(key, _)| is_varied(key)) {
+                for kind in &kinds {
+                    *pairs.entry((key, value.to_string(), kind)).or_default() +=
+                        u64::from(selected.contains(kind));
+                }
             }
         }
+        let restricts = |key: &str, kind: &str| {
+            let variations = swarm.variations.iter().filter(|variation| variation.key == key);
+            variations
+                .flat_map(|one| [one.unless, one.requiring_faults, one.excluded_faults])
+                .any(|all| all.contains(&kind))
+        };
+        pairs.retain(|(key, _, kind), count| *count > 0 || !restricts(key, kind));
         let mut rarest: Vec<_> = pairs.iter().map(|(pair, count)| (*count, pair)).collect();
         rarest.sort();
         println!(
-            "{name}: {} pairs, median {}, rarest {:?}",
+            "{protocol}: {} pairs, median {}, rarest {:?}",
             rarest.len(),
             rarest[rarest.len() / 2].0,
-            &rarest[..5]
+            &rarest[..4]
         );
-        for kind in ["drift_clock", "slow_link", "partition"].into_iter().filter(|_| section != "[paxos]") {
-            let count = pairs[&("reads = \"lease\"".to_owned(), kind)];
+        assert!(rarest[0].0 >= 3, "{protocol}: {:?}", rarest[0]);
+        for kind in ["drift_clock", "slow_link", "partition"]
+            .into_iter()
+            .filter(|_| protocol.ends_with("raft") || protocol == "multi-paxos")
+        {
+            let count = pairs[&("reads", "\"lease\"".to_owned(), kind)];
             println!("  leases and {kind}: {count}");
-            assert!(count >= 200, "{name}: leases meet {kind} in {count} of 1000 seeds");
+            assert!(count >= 200, "{protocol}: leases meet {kind} in {count} of 1000 seeds");
         }
-        assert!(rarest[0].0 >= 3, "{name}: {:?}", rarest[0]);
     }
 }

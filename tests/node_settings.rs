@@ -75,3 +75,15 @@ fn every_protocol_supports_node_settings() {
         assert!(changed.violation().is_none() && changed.digest != plain.digest, "{protocol}");
     }
 }
+
+#[test]
+fn swarm_and_liveness_bound_allow_for_node_settings() {
+    let leases = read("protocol = 'raft'\npreset = 'hunt'\nnode_settings = [{ set = { reads = 'lease' } }]");
+    let may_select = |kind| leases.swarm.as_ref().unwrap().may_select_fault_kind(kind);
+    assert!(may_select("drift_clock") && !may_select("stop_clock") && !may_select("step_clock"));
+    let slow = read(
+        "protocol = 'raft'\nfaults = [{ kind = 'crash', target = 'leader', at = '20s' }]
+        node_settings = [{ set = { election_timeout_min = '8s', election_timeout_max = '10s' } }]",
+    );
+    assert_eq!(registry::run(&slow, Seed(1), &mut ()).violation(), None);
+}

@@ -30,8 +30,10 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 
 /// The failure of a regression seed, or `None` if it passes.
 fn problem(scenario: &Scenario, regression: &RegressionSeed) -> Option<String> {
-    let RegressionSeed { seed, version, settings, .. } = regression;
-    let outcome = run_guarded(registry::run, scenario, *seed, &mut (), &Interrupt::default()).unwrap();
+    let (seed, RegressionSeed { version, settings, .. }) = (regression.forked_seed(), regression);
+    let outcome =
+        run_guarded(registry::run, &scenario.with_forks(&seed), seed.seed, &mut (), &Interrupt::default())
+            .unwrap();
     if outcome.verdict == Verdict::Invalid {
         return Some(format!("{} seed {seed} fails again: {:?}", scenario.name, outcome.violation()));
     }

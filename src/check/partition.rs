@@ -138,7 +138,7 @@ impl CheckInput {
         impossible: ImpossibleOperation,
     ) -> ViolationExplanation {
         let ImpossibleOperation { operation, possible_before, states, is_first } = impossible;
-        let (reason, cause) = refutation::explain_refuted_operation(self, partition, operation).unzip();
+        let (reason, cause) = refutation::explain_impossible_result(self, partition, operation).unzip();
         let cause = cause.flatten().map(|operation| &self.operations[operation as usize]);
         let operation = &self.operations[operation];
         let earlier = self.operations.partition_point(|other| Some(other.invoked) < operation.returned);

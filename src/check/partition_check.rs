@@ -79,7 +79,7 @@ pub struct PerObjectCheck<'c> {
 /// For `n` operations, the first search may take `TRIAL_STEPS[0] * n + TRIAL_STEPS[1]` steps.
 const TRIAL_STEPS: [u64; 2] = [4, 1 << 10];
 /// For `n` operations on an object, the search for the first impossible operation may take
-/// `LOCATING_STEPS[0] * n` steps. All objects share `LOCATING_STEPS[1]` additional steps.
+/// `LOCATING_STEPS[0] * n` steps. All objects together have a further budget of `LOCATING_STEPS[1]` steps.
 const LOCATING_STEPS: [u64; 2] = [16, 1 << 14];
 /// Calls of `Model::step` make the search several times slower, so the step limit is lower.
 const LOCATING_STEPS_COMPUTED: [u64; 2] = [8, 1 << 12];

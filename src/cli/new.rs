@@ -160,7 +160,7 @@ fn create_protocol_package(name: &str, args: &NewArguments, session: &mut Comman
 }
 
 /// `library` is a path or a git address. Cargo resolves a relative path from the folder of the new package.
-/// The default library is `source`, the source folder of this program.
+/// By default, the new package uses atropos from `source`, the folder in which this program was built.
 fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) -> Result<String> {
     let has_manifest_line = |folder: &str, line: &str| {
         let manifest = fs::read_to_string(Path::new(folder).join("Cargo.toml")).unwrap_or_default();

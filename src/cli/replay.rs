@@ -15,7 +15,7 @@ use super::{CommandContext, CommandError, ExitCode, Result, regressions, scenari
 use crate::base::{Digest, ForkedSeed, NodeId, SimTime};
 use crate::report::{FileBatch, FileError, PartialFileWriter};
 use crate::run::{TraceLine, Watcher};
-use crate::sweep::{EventDigestRecorder, RegressionSeed, Stopwatch, run_guarded};
+use crate::sweep::{EventDigestRecorder, RegressionSeed, Stopwatch, has_exhausted_memory, run_guarded};
 
 /// Run one seed again and print every event
 #[derive(Debug, Args)]
@@ -113,7 +113,10 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     let line = line.filter(|line| Some(line.event) == event);
     let old = folder.join(results_folder::RESULTS);
     let current = (&run.results.digest, &scenario.list_fingerprints()[..]);
-    let difference = compare_earlier_run_with_replay(&old, &earlier, regression, current, event, line);
+    let difference = match has_exhausted_memory(&run.outcome) {
+        true => ReplayDifference::default(),
+        false => compare_earlier_run_with_replay(&old, &earlier, regression, current, event, line),
+    };
     session.exit_code = if difference.is_by_program { ExitCode::Mismatch } else { run.code };
     // A replay does not replace the results of an earlier program version.
     let saved = match difference.keeps_results {

@@ -18,6 +18,7 @@ use crate::history::write_jsonl;
 use crate::report::{self, FileBatch, FileError, RunResults, lock_folder, write_operations};
 use crate::run::{create_scenario_for_seed, to_toml};
 use crate::scenario::Scenario;
+use crate::sweep::MEMORY_LIMIT_HINT;
 
 pub(super) const DEFAULT: &str = "results";
 pub(super) const RESULTS: &str = "results.json";
@@ -191,9 +192,12 @@ struct EarlierRunResults {
     #[serde(default)]
     verdict: String,
     expected: Option<bool>,
+    #[serde(default)]
+    checks: Value,
 }
 
 pub(super) struct EarlierRun {
+    /// `None` if there is no earlier run, or if the memory limit ended it at an unpredictable event.
     pub(super) digest: Option<String>,
     /// Warns that the new results replace results of a run with other settings.
     pub(super) note: Option<String>,
@@ -209,6 +213,7 @@ pub(super) fn read_earlier_run(folder: &Path, scenario: &Scenario) -> EarlierRun
         None => Some("is not a result of a run"),
     };
     let note = what.map(|what| format!("{} {what} and is replaced.", path.display()));
+    let results = results.filter(|results| !results.checks.to_string().contains(MEMORY_LIMIT_HINT));
     EarlierRun { digest: results.map(|results| results.digest), note }
 }
 

@@ -168,11 +168,12 @@ impl<P: Process> EngineState<P> {
             .map_or(self.now, |own| own.clock.calculate_clock_reading(self.now))
     }
 
-    /// Returns true if all nodes run and are connected, and no fault has begun or ended recently.
-    pub(super) fn is_calm(&self) -> bool {
+    /// Returns true if all nodes run, no link has a fault, and no fault has begun or ended recently.
+    pub(super) fn has_no_recent_faults(&self) -> bool {
         let is_running = |node: &NodeState<P>| node.is_up() && !node.is_paused(self.now);
         self.now.since(self.latest_fault) >= CALM_AFTER
             && self.all_links_open
+            && self.network.link_faults.is_empty()
             && self.nodes.iter().all(is_running)
     }
 

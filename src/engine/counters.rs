@@ -86,7 +86,7 @@ counters! {
     messages_slowed: fault,
     /// A `degrade` fault affected a message.
     messages_degraded: fault,
-    /// One byte of a message, request or response was sent.
+    /// Counts each byte of all sent messages, requests and responses.
     bytes_sent: work,
     /// A timer fired.
     timers: work,
@@ -108,7 +108,7 @@ counters! {
     clocks_drifted: fault,
     /// A fault stopped a clock while a timer was pending.
     clocks_stopped: fault,
-    /// A wrong clock shifted the deadline of a timer. Each shift counts separately.
+    /// A clock fault made a timer fire early or late. Each shift counts separately.
     timers_skewed: fault,
     /// A fault had no target, or no effect on its target. Such a fault increases no other counter.
     misses / faults_skipped: fault,

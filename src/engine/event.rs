@@ -59,7 +59,7 @@ pub(super) fn add_message_to_digest(digest: &mut Digest, at: SimTime, link: Link
     message.hash(digest);
 }
 
-/// Each time fits into 60 bits, because no run reaches 2^60 ns (36 years).
+/// Every timestamp fits into 60 bits, because no run reaches 2^60 ns (36 years).
 #[inline(always)]
 fn add_time_and_kind_to_digest(digest: &mut Digest, at: SimTime, kind: u64, code: u64) {
     digest.hash_u64_pair(at.as_ns() << 4 | kind, code);

@@ -224,7 +224,9 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
     fn skips_operation(&mut self) -> bool {
         let (core, stream) = (&mut *self.core, RandomStreamId::Client(self.client));
         let share = core.calm_share;
-        share != Probability::ALWAYS && core.is_calm() && !core.decisions.random_stream(stream).chance(share)
+        share != Probability::ALWAYS
+            && core.has_no_recent_faults()
+            && !core.decisions.random_stream(stream).chance(share)
     }
 
     fn record(&mut self, event: history::Event) {

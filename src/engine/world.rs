@@ -190,7 +190,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.core.reports_moments = true;
     }
 
-    pub(crate) fn set_calm_share(&mut self, share: Probability) {
+    pub(crate) fn reduce_workload_between_faults(&mut self, share: Probability) {
         self.core.calm_share = share;
     }
 

@@ -24,6 +24,7 @@ pub const SECTION: Section = Section {
 settings! {
     /// The keys of `[swarm]`.
     #[derive(Clone, PartialEq, Debug)]
+    #[non_exhaustive]
     pub struct SwarmSettings {
         /// Probability that a seed selects a given kind of fault. If `kinds` is set, the default probability
         /// is 0.5. If neither `chance` nor `kinds` is set, swarm testing is off.
@@ -364,7 +365,7 @@ pub fn find_clock_faults_unsafe_for_leases(varies: &[Variation], settings: &Sett
 }
 
 /// For example, the fault `drift_clock` is unsafe if the scenario sets a low `drift_bound`.
-fn find_unsafe_clock_faults(variations: &[Variation], settings: &Settings) -> Vec<&'static str> {
+pub(crate) fn find_unsafe_clock_faults(variations: &[Variation], settings: &Settings) -> Vec<&'static str> {
     let set = variations.iter().filter(|one| settings.is_set_by_scenario(one.key));
     let kinds = set.filter(|one| !has_scenario_value(one, settings)).flat_map(|one| one.requiring_faults);
     kinds.copied().filter(|kind| is_clock_fault(kind)).collect()

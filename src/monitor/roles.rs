@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn crash_violations_contain_cluster_node_ids() {
+    fn violation_at_a_crash_names_the_global_node_id() {
         let mut monitors = RoleMonitors::new((), CrashMonitor(Violations::new(&[CHECK])), 2);
         let roles: &mut dyn Monitor<Either<(), ()>> = &mut monitors;
         roles.on_crash(SimTime::ZERO, NodeId(1));

@@ -7,7 +7,7 @@ use crate::base::Digest;
 
 /// Describes a node without node ids, values or absolute numbers.
 ///
-/// A guided sweep continues runs from rare combinations of the abstract states of two nodes. If a protocol has
+/// A guided sweep forks a run when two nodes reach a rare pair of abstract states. If a protocol has
 /// too many abstract states, every combination is rare, and the sweep is no better than an unguided one.
 ///
 /// ```

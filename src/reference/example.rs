@@ -42,6 +42,7 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "contestant.name" => "\"today\"",
         "liveness.after" => "\"30s\"",
         "liveness.core" => "0.5",
+        "node_settings.since" => "\"0s\"",
         _ => return None,
     })
 }

@@ -4,7 +4,7 @@ use super::columns::{MAX_WIDTH, align_columns, shorten_text_to_line, wrap_and_in
 use super::guide::CHAPTERS;
 use super::output_names::{parse_documentation_table_row, remove_link_addresses};
 use super::{Reference, Topic};
-use crate::base::keys::{CheckSpec, Key, KeyKind, ScenarioItem};
+use crate::base::keys::{CheckSpec, Key, KeyKind, Moment, ScenarioItem};
 use crate::engine::COUNTERS;
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
 use crate::registry::PROTOCOLS;
@@ -93,8 +93,9 @@ impl Reference {
                 ("an admin command", format_topic(command.doc, &rows))
             }
             Topic::Moment(moment) => {
-                let names =
-                    self.list_matching_protocols(|spec| spec.list_moments().any(|own| own == *moment));
+                let names = self.list_matching_protocols(|spec| {
+                    spec.list_moments().chain([&Moment::FORK]).any(|own| own == *moment)
+                });
                 let what = "a critical moment, at which faults can occur";
                 fact(what, moment.doc, "protocols", names.join(", "))
             }

@@ -1,4 +1,4 @@
-//! Generates the reference of scenario files from the declarations of keys, faults and protocols.
+//! Generates the documentation of the scenario format from the declarations of keys, faults and protocols.
 
 mod columns;
 mod example;
@@ -77,7 +77,7 @@ impl Reference {
     /// Returns each critical moment once, even if several protocols report it.
     fn list_moments(&self) -> Vec<&'static Moment> {
         let mut seen = BTreeSet::new();
-        let moments = self.protocols.iter().flat_map(ProtocolSpec::list_moments);
+        let moments = self.protocols.iter().flat_map(ProtocolSpec::list_moments).chain([&Moment::FORK]);
         moments.filter(|moment| seen.insert((moment.name, moment.doc))).collect()
     }
 

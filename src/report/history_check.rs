@@ -281,7 +281,7 @@ fn explain_staleness(found: &Staleness) -> String {
     text + "\n"
 }
 
-/// The JSON name, the label, the description and the operations of a category such as lost writes.
+/// A kind of anomaly, such as lost writes, with its JSON name, label, description and affected operations.
 type DurabilityCategory = (&'static str, &'static str, &'static str, fn(&Durability) -> &Vec<usize>);
 
 const DURABILITY_GROUPS: [DurabilityCategory; 8] = [

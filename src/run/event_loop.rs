@@ -27,8 +27,8 @@ pub(super) enum RunEnd {
     Limit(String),
     /// With `liveness.stop_at_recovery`, the cluster recovered early and passed these checks.
     Recovered(Vec<CheckResult>),
-    /// With `liveness.stop_at_recovery`, too few nodes are left for a recovery.
-    NoQuorum,
+    /// With `liveness.stop_at_recovery`, nothing more can happen that the check `liveness` could judge.
+    NotJudged,
 }
 
 /// With `liveness.stop_at_recovery`, the run checks at this interval whether the cluster has recovered.
@@ -58,7 +58,7 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             world.fork(*fork, observer);
         } else if pause == end {
             break RunEnd::Duration;
-        } else if let Some(ending) = check_recovery(world, observer, quorum, pause) {
+        } else if let Some(ending) = check_recovery(world, observer, quorum, [pause, end]) {
             break ending;
         } else {
             recovery_check = Some(pause + RECOVERY_INTERVAL);
@@ -80,13 +80,13 @@ fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
     world: &World<P, C>,
     observer: &RunObserver<'_, M>,
     quorum: usize,
-    now: SimTime,
+    [now, end]: [SimTime; 2],
 ) -> Option<RunEnd> {
     if world.has_delayed_messages() {
         return None;
     }
     if world.check_availability_of_quorums(quorum).is_err() {
-        return Some(RunEnd::NoQuorum);
+        return Some(RunEnd::NotJudged);
     }
     let since = SimTime::from_ns(now.as_ns() - RECOVERY_INTERVAL.as_ns());
     let is_connected = |client| world.can_client_reach_quorums(ClientId(client as u32), quorum);
@@ -96,7 +96,9 @@ fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
     let passed = convergence.map(|_| CONVERGENCE.name).into_iter().chain([LIVENESS]);
     let passed = passed.map(|name| CheckResult { name, verdict: Verdict::Valid, detail: None, at: None });
     let has_recovered = has_converged && observer.liveness.has_served_all_clients(since, is_connected);
-    has_recovered.then(|| RunEnd::Recovered(passed.collect()))
+    // If the run is too short for the liveness bound, the check cannot fail, so it must not pass either.
+    let can_fail = observer.liveness.calculate_convergence_deadline(end).is_some();
+    has_recovered.then(|| if can_fail { RunEnd::Recovered(passed.collect()) } else { RunEnd::NotJudged })
 }
 
 /// Executes all events until the time `end`. No event after `hard_end` runs. Returns `None` if the run can

@@ -23,9 +23,9 @@ use crate::history::{Event, Kind};
 use crate::scenario::Scenario;
 
 pub(super) struct LivenessChecker {
-    /// Time after which no fault can separate replicas, or the reason why faults may last to the end.
+    /// Time after which no fault can separate replicas. The error explains why faults may last until the run ends.
     faults_end: Result<SimTime, String>,
-    /// Time at which the liveness bound starts, or the reason why the run has no liveness bound.
+    /// Time at which the liveness bound starts. The error explains why the run has no liveness bound.
     from: Result<SimTime, String>,
     bound: SimDuration,
     has_faults: bool,
@@ -358,7 +358,7 @@ impl ClientWaitState {
         let Some(wait) = &mut self.wait else { return };
         let Some(attempt) = wait.attempt.take() else { return };
         let max_attempt = self.max_attempt_duration.unwrap_or(SimDuration::from_ns(u64::MAX));
-        // The limit `max_attempt` applies only after the cluster has had the time `bound` to recover.
+        // `max_attempt` applies only after the recovery period `bound` has passed.
         let recovered = if self.is_served { wait.since.max(from) } else { from } + bound;
         for (start, waited, max) in [
             (attempt.max(from), &mut wait.waited, bound),
@@ -525,7 +525,7 @@ mod tests {
         use Kind::{Fail, Info, Invoke, Ok};
         let valid = Some((Verdict::Valid, None));
         let invalid = |secs| Some((Verdict::Invalid, Some(time_from_secs(secs))));
-        // The time before the end of the last fault does not count as waiting.
+        // The waiting time of a client counts only from the end of the last fault.
         assert_eq!(
             find_liveness_verdict(&[(1, 0, Invoke), (9, 0, Ok), (9, 0, Invoke), (14, 0, Ok)], 20),
             valid

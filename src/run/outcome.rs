@@ -160,7 +160,7 @@ impl Measures {
         }
     }
 
-    pub fn create_unavailable_measures(scenario: &Scenario, why: &str) -> Self {
+    pub fn not_measured(scenario: &Scenario, why: &str) -> Self {
         let is_requested = |measure| scenario.measures.contains(&measure);
         Measures {
             durability: is_requested(Measure::Durability).then(|| MeasurementResult::without_value(why)),

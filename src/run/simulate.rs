@@ -171,7 +171,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             Measures::new(scenario, &history, &case, &model)
         } else {
             let why = limit.clone().unwrap_or_else(|| format!("by a violation, at {ended}"));
-            Measures::create_unavailable_measures(scenario, &format!("the run was cut short: {why}"))
+            Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
         };
         let mut invariants = check_invariants(&monitor);
         invariants.extend(panic.map(|message| {
@@ -226,7 +226,9 @@ impl<P: Process> ClusterSetup<P> {
         };
         let mut world = World::new(world_config, self.config, clients);
         world.node_configs = self.node_configs.into();
-        world.set_calm_share(CalmWorkload::from_settings(&scenario.section_settings(&CLIENTS)).calm_share);
+        world.reduce_workload_between_faults(
+            CalmWorkload::from_settings(&scenario.section_settings(&CLIENTS)).calm_share,
+        );
         if scenario.records_states {
             world.report_moments();
         }

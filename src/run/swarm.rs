@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 use crate::base::keys::{KeyProblem, SettingValue, Settings};
-use crate::base::{ForkedSeed, Seed, SimTime};
+use crate::base::{ForkedSeed, Seed, SimDuration, SimTime};
 use crate::clocks::ClockConfig;
 use crate::faults::swarm::{GeneratedSettings, ScenarioSettings, Swarm};
 use crate::faults::{Fault, FaultTrigger};
@@ -47,7 +47,15 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
         swarm.add_faults_of_forks(seed, scenario.forks_of_seed(seed), healing, &baseline, &mut drawn);
     let mut unfolded = apply_random_settings(scenario, drawn)
         .unwrap_or_else(|problem| panic!("a swarm drew an invalid `{}`: {}", problem.key, problem.message));
-    if let Some(at) = faults_end {
+    // The faults of the scenario file stay in effect.
+    let end_of =
+        |fault: &Fault| fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample());
+    if let Some(at) = scenario
+        .faults
+        .iter()
+        .map(end_of)
+        .fold(faults_end, |all, one| Some(all?.max(one? + SimDuration::from_ns(1))))
+    {
         end_faults_early(&mut unfolded, at);
     }
     unfolded
@@ -59,7 +67,9 @@ fn end_faults_early(scenario: &mut Scenario, at: SimTime) {
     healing.at = healing.at.min(at);
     for table in scenario.tables.iter_mut().filter(|table| table.header == "[liveness]") {
         table.settings.insert_setting("after", SettingValue::Duration(healing.at.since(SimTime::ZERO)));
-        table.settings.insert_setting("stop_at_recovery", SettingValue::Bool(true));
+        if !table.settings.has_key("stop_at_recovery") {
+            table.settings.insert_setting("stop_at_recovery", SettingValue::Bool(true));
+        }
     }
 }
 

@@ -19,6 +19,7 @@ pub const CHECK: Section = Section {
 settings! {
     /// The keys of `[check]`.
     #[derive(Clone, PartialEq, Debug)]
+    #[non_exhaustive]
     pub struct CheckSettings {
         /// Consistency levels that the client history must satisfy. Each level has its own check. The default
         /// level is the one that the protocol guarantees with its settings. If reads may be stale, the
@@ -49,6 +50,7 @@ pub const LIVENESS: Section = Section {
 settings! {
     /// The keys of `[liveness]`.
     #[derive(Clone, PartialEq, Debug)]
+    #[non_exhaustive]
     pub struct LivenessSettings {
         /// Time limit for a response to every client after the end of all faults. The default time limit
         /// covers the protocol's recovery time, two requests to each node, and twenty round trips. For Raft,
@@ -68,7 +70,7 @@ settings! {
         /// If true, the run ends as soon as the cluster has recovered from the faults: every client got a
         /// response, a write completed, and the replicas have caught up. The run also ends if too few nodes
         /// are left to recover. Shorter runs test more seeds, but miss a cluster that stops again later.
-        /// The default is false.
+        /// With `clients.until`, a run never ends early. The default is false.
         pub stops_at_recovery as stop_at_recovery: bool = const { false };
     }
     pub fn from_settings(settings: &Settings) -> Self;

@@ -645,7 +645,7 @@ pub(super) fn describe_value(value: &DeValue<'_>) -> String {
     match value {
         DeValue::String(text) => format!("the text {}", quote_input(text)),
         DeValue::Integer(integer) => format!("the whole number {}", quote_input(&integer.to_string())),
-        // `nan` and `inf` are floats, but not fractions.
+        // A message such as "the fraction `nan`" would be wrong.
         DeValue::Float(float) if float.as_str().contains(['n', 'N']) => quote_input(float.as_str()),
         DeValue::Float(float) => format!("the fraction {}", quote_input(float.as_str())),
         DeValue::Boolean(value) => format!("`{value}`"),

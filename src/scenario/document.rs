@@ -53,7 +53,7 @@ impl<'p> Decoder<'p> {
         let rest = [(DISK, &disk_table), (CLOCK, &clock), (sections::NODE, &node), (CLIENTS, &clients_table)];
         self.add_settings_of_required_sections(&network, &placement, rest, own.as_ref());
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
-        let (faults, triggers, swarm) = self.decode_faults(own.as_ref());
+        let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
         let liveness = self.decode_liveness_section(own.as_ref(), &faults, swarm.is_some(), &network);
         let (promises, stops_at_violation, measures) =
             self.decode_check_section(own.as_ref(), clients.as_ref().and_then(|clients| clients.until));

@@ -26,6 +26,7 @@ pub const EXPECT: Section = Section {
 settings! {
     /// The keys of one `[[expect]]` table.
     #[derive(Clone, PartialEq, Debug)]
+    #[non_exhaustive]
     pub struct ExpectationSettings {
         /// Expected verdict of every run. If `check` is set, the verdict applies only to that check.
         pub verdict: Option<String> = None, KeyKind::Choice(&VERDICTS);

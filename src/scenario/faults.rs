@@ -6,14 +6,15 @@ use toml::de::DeTable;
 
 use super::decode::{DecodedTable, Decoder, Span, Value};
 use super::diagnostics::{point_to_related_key, quote_input};
-use super::{Diagnostic, sections};
+use super::{Diagnostic, NodeSettings, sections};
 use crate::base::keys::{
     AdminCommand, AdminRequest, MomentCondition, ScenarioItem, SettingValue, Settings, Target,
     format_exact_duration,
 };
 use crate::base::{Latency, Probability, SimTime};
 use crate::faults::swarm::{
-    Swarm, SwarmSettings, find_clock_faults_unsafe_for_leases, list_random_fault_kinds,
+    Swarm, SwarmSettings, find_clock_faults_unsafe_for_leases, find_unsafe_clock_faults,
+    list_random_fault_kinds,
 };
 use crate::faults::{Action, Fault, FaultTrigger, MOMENT_CONDITION, SECTION, list_schedulable_fault_kinds};
 
@@ -21,6 +22,7 @@ impl Decoder<'_> {
     pub(super) fn decode_faults(
         &mut self,
         own: Option<&DecodedTable>,
+        node_settings: &[NodeSettings],
     ) -> (Vec<Fault>, Vec<FaultTrigger>, Option<Swarm>) {
         let has_nodes = self.top.settings.has_key("nodes");
         let (mut faults, mut triggers, mut tables) = (Vec::new(), Vec::new(), Vec::new());
@@ -38,7 +40,7 @@ impl Decoder<'_> {
             tables.push(decoded);
             faults.push(fault);
         }
-        let swarm = self.decode_swarm(own.map(|own| &own.settings));
+        let swarm = self.decode_swarm(own.map(|own| &own.settings), node_settings);
         if let Some(own) = own.filter(|_| has_nodes) {
             self.report_ineffective_admin_commands(&faults, &tables, swarm.as_ref(), own);
         }
@@ -224,7 +226,7 @@ impl Decoder<'_> {
         }
     }
 
-    fn decode_swarm(&mut self, own: Option<&Settings>) -> Option<Swarm> {
+    fn decode_swarm(&mut self, own: Option<&Settings>, node_settings: &[NodeSettings]) -> Option<Swarm> {
         let table = self.decode_section(&sections::SWARM, &[]);
         self.add_nonempty_section_settings("[swarm]", &table.settings);
         let protocol = self.protocol?;
@@ -236,6 +238,10 @@ impl Decoder<'_> {
             self.check_fault_is_tolerated(kind, table.value_span("kinds"));
         }
         let mut unused = own.map_or(vec![], |own| find_clock_faults_unsafe_for_leases(protocol.varies, own));
+        for settings in node_settings.iter().filter_map(|node| Some(node.merge_with(own?))) {
+            unused.extend(find_clock_faults_unsafe_for_leases(protocol.varies, &settings));
+            unused.extend(find_unsafe_clock_faults(protocol.varies, &settings));
+        }
         unused.extend(Swarm::list_opt_in_faults(&list_random_fault_kinds()));
         let kinds = match &selected {
             Some(selected) => {

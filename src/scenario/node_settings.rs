@@ -18,7 +18,7 @@ pub const NODE_SETTINGS: Section = Section {
         /// the first start.
         since = None, KeyKind::Duration { min: SimDuration::ZERO, max: YEAR };
         /// Keys of the protocol's section with their new values, such as `{ pre_vote = true }`. The other keys
-        /// keep the values of the protocol's section. The checks assume the values of the protocol's section.
+        /// keep the values of the protocol's section. Node counts, such as `voters`, must be the same on all nodes.
         set = None, KeyKind::ProtocolSettings;
     },
 };
@@ -47,6 +47,11 @@ impl Scenario {
         let own = self.node_settings.iter().map(|own| own.merge_with(&self.protocol_settings));
         [self.protocol_settings.clone()].into_iter().chain(own)
     }
+
+    /// Returns the longest time, such as a recovery time, that `estimate` gives for the settings of any node.
+    pub fn find_longest_time(&self, estimate: impl Fn(&Settings) -> SimDuration) -> SimDuration {
+        self.list_protocol_settings().map(|settings| estimate(&settings)).max().unwrap_or_default()
+    }
 }
 
 impl Decoder<'_> {
@@ -66,12 +71,13 @@ impl Decoder<'_> {
                 continue;
             };
             let since = table.settings.duration("since").unwrap_or_default();
-            if context.duration.is_some_and(|duration| since >= duration) {
-                self.add_error(
-                    table.value_span("since"),
-                    "these settings never apply",
-                    "the run ends earlier",
-                );
+            let why_unused = match context.duration {
+                Some(duration) if since >= duration => Some("the run ends earlier"),
+                _ if since.is_zero() || self.may_restart_nodes() => None,
+                _ => Some("no node restarts: add a fault such as `rolling_restart`"),
+            };
+            if let Some(why) = why_unused {
+                self.add_error(table.value_span("since"), "these settings never apply", why);
             }
             let nodes = table.settings.nodes("nodes").unwrap_or_default();
             let own = NodeSettings { nodes, since: SimTime::ZERO + since, changes };
@@ -91,16 +97,39 @@ impl Decoder<'_> {
         all
     }
 
+    fn may_restart_nodes(&self) -> bool {
+        let faults = self.root.get("faults").and_then(|faults| faults.get_ref().as_array());
+        let mut kinds =
+            faults.into_iter().flatten().filter_map(|fault| fault.get_ref().get("kind")?.get_ref().as_str());
+        ["swarm", "liveness"].iter().any(|section| self.root.contains_key(*section))
+            || kinds.any(|kind| ["crash", "crash_loop", "rolling_restart", "replace"].contains(&kind))
+    }
+
     /// Returns only the keys that the table sets.
     pub(super) fn decode_protocol_settings(&mut self, value: &Value<'_>) -> Option<Settings> {
         let expected = "keys of the protocol in braces, such as { KEY = VALUE }";
         let table = value.get_ref().as_table().or_else(|| self.report_wrong_type(value, expected))?;
-        // The number of nodes with a role belongs to the cluster.
-        let is_of_node = |key: &&Key| !matches!(key.kind, KeyKind::NodesOfRole | KeyKind::Moments(_));
-        let keys = self.protocol?.section.keys.iter().filter(is_of_node);
-        let keys: Vec<Key> = keys.map(|key| Key { default: None, ..*key }).collect();
+        let keys = self.protocol?.section.keys.iter().map(|key| Key { default: None, ..*key });
+        let keys: Vec<Key> = keys.collect();
         let decoded = self.decode_table(&keys, table, &[]);
         self.report_unknown_keys(&decoded, &keys.iter().map(|key| key.name).collect::<Vec<_>>(), "set");
+        for key in
+            keys.iter().filter(|key| belongs_to_cluster(key.kind) && decoded.keys.contains_key(key.name))
+        {
+            let title = format!("`{}` cannot differ between nodes", key.name);
+            self.add_error(
+                decoded.keys[key.name].clone(),
+                title,
+                "set this key in the section of the protocol",
+            );
+        }
         decoded.is_valid.then_some(decoded.settings)
     }
+}
+
+fn belongs_to_cluster(kind: KeyKind) -> bool {
+    matches!(
+        kind,
+        KeyKind::NodesOfRole | KeyKind::Moments(_) | KeyKind::Count { unit: "nodes" | "replicas", .. }
+    )
 }

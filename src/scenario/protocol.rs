@@ -166,7 +166,7 @@ impl ValidationContext<'_> {
     }
 }
 
-/// A `[[network.link]]` table for all links overrides the values of all earlier tables.
+/// If a `[[network.link]]` table matches every link, it overrides the values of all earlier tables.
 fn list_effective_link_settings<T>(
     network: &NetworkConfig,
     nodes: u32,
@@ -222,8 +222,9 @@ impl Scenario {
         let max_recovery_time = Some(limit - search - self.disk.sync.min_sample() * 20);
         let (nodes, client_timeout) = (Some(self.nodes), Some(self.clients.timeout));
         let context = ValidationContext { nodes, client_timeout, max_recovery_time, ..Default::default() };
-        let problems = (self.settings_check.0)(&self.protocol_settings, &context);
-        problems.iter().all(|problem| problem.key != "within")
+        let mut problems =
+            self.list_protocol_settings().flat_map(|own| (self.settings_check.0)(&own, &context));
+        problems.all(|problem| problem.key != "within")
     }
 
     pub fn find_keys_without_effect(&self) -> Vec<&'static str> {

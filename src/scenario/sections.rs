@@ -30,7 +30,8 @@ pub const TOP: Section = Section {
         /// Protocol that the nodes run. The settings of a protocol are in the section with its name.
         protocol = None, KeyKind::Name(ScenarioItem::Protocol);
         /// Seed of the run. A seed on the command line overrides the key `seed`. A seed from a guided sweep
-        /// can have forks: with "0x2a+0x77@1.5s", the seed changes from 0x2a to 0x77 after 1.5 s.
+        /// can have forks: with "0x2a+0x77@1.5s", the seed changes from 0x2a to 0x77 after 1.5 s. With swarm
+        /// testing, a fork also adds faults and shortens the run. A fork after the end of the run has no effect.
         seed = 0, KeyKind::Seed;
         /// Duration of the run in simulated time.
         duration = "60s", KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
@@ -82,9 +83,9 @@ settings! {
         /// Maximum total size of all messages in transit, by default 1 GiB.
         pub transit_bytes: u64 = 1 << 30, BYTES;
         /// Maximum memory of the whole program, including the state and the disks of all nodes. The default is
-        /// three quarters of the memory of the machine or container. This limit works only on Linux, and does
-        /// not end a run at a reproducible event. If a sweep exceeds the limit, other runs in progress can end
-        /// too.
+        /// three quarters of the memory of the machine or container, and at most half of `ulimit -v`. This limit
+        /// works only on Linux. The program measures its memory every few milliseconds, so two runs of a seed
+        /// can end at different events. If a sweep exceeds the limit, other runs in progress can end too.
         pub memory_bytes: Option<u64> = None, BYTES;
     }
     pub(super) fn from_settings(settings: &Settings, nodes: u32) -> Self;

@@ -66,7 +66,7 @@ impl<'p> Decoder<'p> {
 
     /// If `roles` does not contain a role, its nodes get the places in `others`. The result is empty if a
     /// node has no place.
-    fn assign_places_to_nodes(&self, others: Vec<Place>, roles: &Settings) -> Vec<Place> {
+    fn assign_node_locations(&self, others: Vec<Place>, roles: &Settings) -> Vec<Place> {
         if roles.iter().next().is_none() {
             return others;
         }
@@ -86,7 +86,7 @@ impl<'p> Decoder<'p> {
             let names = settings.texts(key).unwrap_or_default();
             names.iter().filter_map(|name| Place::parse(name)).collect::<Vec<_>>()
         });
-        let of_nodes = self.assign_places_to_nodes(of_nodes, &placement.roles.settings);
+        let of_nodes = self.assign_node_locations(of_nodes, &placement.roles.settings);
         if of_nodes.is_empty() {
             let label =
                 "expected the places of the nodes, such as `nodes = [\"eu-west-1/a\", \"us-east-1/a\"]`";

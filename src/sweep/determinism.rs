@@ -54,7 +54,14 @@ pub(crate) fn run_twice_and_record_digests(
     let event = (differs || equal < recorded.len() || has_other_end).then_some(equal as u64 + 1);
     // The memory limit ends two equal runs at different events.
     let is_prefix = !differs || equal == recorded.len();
-    let is_cut_short = || is_prefix && [&first, &second].into_iter().any(has_exhausted_memory);
+    let is_cut_short = || {
+        is_prefix
+            && has_exhausted_memory(if first.counters.events <= second.counters.events {
+                &first
+            } else {
+                &second
+            })
+    };
     if (event.is_none() && have_same_results(&first, &second)) || is_cut_short() {
         return Ok((first, None, trail));
     }

@@ -66,7 +66,7 @@ pub fn run_guarded(
         checks: vec![CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at }],
         digest,
         counters: Counters { events, ..Counters::default() },
-        measures: Measures::create_unavailable_measures(scenario, "the run ended in a panic"),
+        measures: Measures::not_measured(scenario, "the run ended in a panic"),
         ..Outcome::default()
     })
 }

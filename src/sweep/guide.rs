@@ -13,6 +13,7 @@ use crate::base::{
     Draw, Fork, ForkedSeed, HashTable, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
 };
 use crate::process::AbstractState;
+use crate::report::Table;
 use crate::run::{Outcome, ReachedState};
 
 /// Chooses the runs of a guided sweep.
@@ -140,6 +141,24 @@ pub struct StateCoverage {
 impl StateCoverage {
     pub fn count_states(&self) -> u64 {
         self.signatures.len() as u64
+    }
+
+    /// Shows how the number of states grew, and which of the protocol's `moments` no run reached.
+    pub fn format_summary(&self, moments: &[&str]) -> String {
+        let mut growth = self.growth.clone();
+        growth.push((self.runs, self.count_states()));
+        growth.dedup();
+        let mut table = Table::default();
+        let runs: Vec<String> = growth.iter().map(|(runs, _)| runs.to_string()).collect();
+        table.add_heading("after runs", runs.iter().map(String::as_str));
+        table.add_row("abstract states", growth.iter().map(|(_, states)| states.to_string()));
+        let missing = moments.iter().copied().filter(|moment| !self.moments.contains(moment));
+        let missing = missing.collect::<Vec<_>>().join(", ");
+        let missing = if missing.is_empty() { "none" } else { &missing };
+        let StateCoverage { forked_runs, runs, .. } = self;
+        format!(
+            "{table}{forked_runs} of {runs} runs continued an earlier run, so shares and intervals are no estimates\ncritical moments that no run reached: {missing}\n"
+        )
     }
 
     fn add_run(&mut self, run: &ForkedSeed, reached: &[ReachedState]) -> u64 {

@@ -4,15 +4,17 @@
 //! This works only on Linux. Unlike other limits, the memory limit ends a run at an unpredictable event.
 
 use std::fs;
+use std::path::Path;
 use std::sync::LazyLock;
 
 use super::Stopwatch;
 use crate::run::{LIMITS, Outcome};
 
-const SEE_KEY: &str = "see `limits.memory_bytes`";
+/// The detail of the check `limits` ends with this text if the memory limit ended the run.
+pub(crate) const MEMORY_LIMIT_HINT: &str = "see `limits.memory_bytes`";
 /// Reading the clock after each event would slow down the run.
-const EVENTS_PER_CLOCK_READING: u64 = 64;
-const SECONDS_PER_MEASUREMENT: f64 = 0.01;
+const EVENTS_PER_CLOCK_READING: u64 = 16;
+const SECONDS_PER_MEASUREMENT: f64 = 0.005;
 
 pub(super) struct MemoryGuard {
     /// In bytes.
@@ -55,13 +57,13 @@ impl MemoryGuard {
 
     pub(super) fn describe_reached_limit(&self) -> Option<String> {
         let resident = self.resident.filter(|_| self.is_exhausted)?;
-        Some(format!("the program uses {} MiB of memory: {SEE_KEY}", resident >> 20))
+        Some(format!("the program uses {} MiB of memory: {MEMORY_LIMIT_HINT}", resident >> 20))
     }
 }
 
-pub(super) fn has_exhausted_memory(outcome: &Outcome) -> bool {
+pub(crate) fn has_exhausted_memory(outcome: &Outcome) -> bool {
     let limits = outcome.checks.iter().filter(|check| check.name == LIMITS);
-    limits.filter_map(|check| check.detail.as_ref()).any(|detail| detail.ends_with(SEE_KEY))
+    limits.filter_map(|check| check.detail.as_ref()).any(|detail| detail.ends_with(MEMORY_LIMIT_HINT))
 }
 
 /// Returns 0 if the peak is unknown.
@@ -84,10 +86,15 @@ fn find_number(text: &str, label: &str) -> Option<u64> {
 
 fn find_default_limit(read: impl Fn(&str) -> String) -> u64 {
     let machine = find_number(&read("/proc/meminfo"), "MemTotal:").map(|kilobytes| kilobytes * 1024);
-    let container = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
-    let physical = container.iter().filter_map(|path| find_number(&read(path), "")).chain(machine);
+    // Each control group from the own group up to the root can have a limit.
+    let groups = read("/proc/self/cgroup");
+    let own = groups.lines().find_map(|line| line.strip_prefix("0::")).unwrap_or("/");
+    let files =
+        Path::new(own).ancestors().map(|group| format!("/sys/fs/cgroup{}/memory.max", group.display()));
+    let files = files.chain(["/sys/fs/cgroup/memory/memory.limit_in_bytes".to_owned()]);
+    let physical = files.filter_map(|file| find_number(&read(&file), "")).chain(machine);
     // `ulimit -v` also counts reserved memory, and a growing vector reserves up to twice its size.
-    let address_space = find_number(&read("/proc/self/limits"), "Max address space").map(|bytes| bytes / 3);
+    let address_space = find_number(&read("/proc/self/limits"), "Max address space").map(|bytes| bytes / 2);
     physical.map(|bytes| bytes / 4 * 3).chain(address_space).min().unwrap_or(u64::MAX)
 }
 
@@ -113,14 +120,15 @@ mod tests {
         let limit = |container: &str, address_space: &str| {
             find_default_limit(|path| match path {
                 "/proc/meminfo" => "MemTotal:        8 kB\nMemFree: 1 kB".to_owned(),
-                "/sys/fs/cgroup/memory.max" => format!("{container}\n"),
+                "/proc/self/cgroup" => "0::/user/tests\n".to_owned(),
+                "/sys/fs/cgroup/user/memory.max" => format!("{container}\n"),
                 "/proc/self/limits" => format!("Max address space   {address_space}   unlimited   bytes"),
                 _ => String::new(),
             })
         };
         assert_eq!(limit("max", "unlimited"), 6 * 1024);
         assert_eq!(limit("4000", "unlimited"), 3_000);
-        assert_eq!(limit("4000", "6000"), 2_000);
+        assert_eq!(limit("4000", "5000"), 2_500);
         assert_eq!(find_default_limit(|_| String::new()), u64::MAX);
     }
 }

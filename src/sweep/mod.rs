@@ -29,7 +29,7 @@ pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
 pub use guard::{has_panicked, run_guarded};
 pub use guide::{Guide, StateCoverage};
 pub use interrupt::{INTERRUPTED_CODE, Interrupt, Interrupted};
-pub(crate) use memory::read_peak_memory;
+pub(crate) use memory::{MEMORY_LIMIT_HINT, has_exhausted_memory, read_peak_memory};
 pub(crate) use pool::{MAX_UNDELIVERED, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};

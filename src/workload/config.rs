@@ -91,7 +91,7 @@ settings! {
     #[non_exhaustive]
     pub struct CalmWorkload {
         /// Share of the operations that clients start while the cluster is calm. The cluster is calm if all
-        /// nodes run and are connected, and no fault has begun or ended for 300 ms. Instead of the other
+        /// nodes run, no link has a fault, and no fault has begun or ended for 300 ms. Instead of the other
         /// operations, clients pause again. With `rate`, or with a `think` of 0, clients skip no operations.
         /// The default is 1.
         pub calm_share: Probability = Probability::ALWAYS;

@@ -63,6 +63,8 @@ fn main() -> ExitCode {
 
 #[cfg(test)]
 mod tests {
+    use atropos::scenario::{Reader, Source};
+
     use super::*;
 
     #[test]
@@ -85,10 +87,28 @@ mod tests {
         Registry::builtin().with(RAFT_RS).test("scenarios/members-swarm.toml").seeds(0..20).check();
     }
 
+    /// Returns the violation of seed 1, or an empty text.
+    fn describe_violation(name: &str, set: &[&str]) -> String {
+        let registry = Registry::builtin().with(RAFT_RS);
+        let text = std::fs::read(format!("scenarios/{name}.toml")).unwrap();
+        let source = Source { path: name, name: name.to_owned(), text: &text };
+        let (specs, set) = (registry.specs(), set.iter().map(ToString::to_string).collect::<Vec<_>>());
+        let scenario = Reader::new(&specs).set(&set).read(source).unwrap();
+        let mut violation = None;
+        registry.sweep(&scenario, 1..2, |outcome| violation = outcome.violation().cloned());
+        violation.map_or(String::new(), |check| format!("{}: {:?}", check.name, check.detail))
+    }
+
     #[test]
     fn scenarios_reproduce_bugs_of_the_library() {
-        for name in ["leader-removal", "priority-term-zero", "priority-deadlock"] {
-            Registry::builtin().with(RAFT_RS).test(&format!("scenarios/{name}.toml")).seeds(0..2).check();
+        for (name, expected, workaround) in [
+            ("leader-removal", "raft-0.7.0/src/raft.rs:943", "raft-rs.leader_removal='transfer'"),
+            ("priority-term-zero", "term should be set when sending", "raft-rs.skip_term_zero=true"),
+            ("priority-deadlock", "liveness: ", "raft-rs.priorities=[[1], [0, 2]]"),
+        ] {
+            let violation = describe_violation(name, &[]);
+            assert!(violation.contains(expected), "{name}: {violation}");
+            assert_eq!(describe_violation(name, &[workaround]), "", "{name}");
         }
     }
 }

@@ -50,7 +50,7 @@ pub const KEYS: &[Key] = &[
     Key::new("voters", KeyKind::count(1..=1_000_000, "nodes"), "Number of initial voters, which are the first nodes. The other nodes are spares. By default, all nodes vote."),
     Key::new("membership", KeyKind::Choice(&["joint", "single"]), "`joint`: the voters change through a joint configuration. `single`: each change adds or removes one voter.").with_default("\"joint\""),
     Key::new("auto_leave", KeyKind::Bool, "If true, the library leaves a joint configuration by itself. If false, the leader proposes an empty change.").with_default("true"),
-    Key::new("leader_removal", KeyKind::Choice(&["transfer", "step-down", "stay"]), "`step-down`: a leader steps down when it applies its own removal. `transfer`: it also tries to transfer leadership before the removal. `stay`: no workaround; the library can panic.").with_default("\"transfer\""),
+    Key::new("leader_removal", KeyKind::Choice(&["transfer", "step-down", "stay"]), "`step-down`: a leader steps down when it applies its own removal. `transfer`: it first transfers leadership, and drops the change if the transfer fails. `stay`: no workaround; the library can panic.").with_default("\"transfer\""),
     Key::new("priorities", KeyKind::NodeGroups, "Groups of nodes, from the highest election priority to the lowest. Nodes in no group belong to the last group. By default, all priorities are equal."),
     Key::new("skip_term_zero", KeyKind::Bool, "If true, nodes with `priorities` start in term 1. In term 0, the library panics when it rejects a pre-vote.").with_default("true"),
 ];

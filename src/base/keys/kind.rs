@@ -38,13 +38,13 @@ pub enum KeyKind {
     OverlappingNodeGroups,
     // The target is, for example, `leader`, `[0, 1]` or `zone:eu-west-1/a`.
     Target,
-    // The value lists two targets, such as `["leader", "random"]`.
+    // A list of two targets, such as `["leader", "random"]`.
     TargetPair,
     // The condition is, for example, `{ moment = "elected", nth = 2 }`.
     MomentCondition,
     // The value is a table with keys of the protocol, such as `{ pre_vote = true }`.
     ProtocolSettings,
-    // The value lists critical moments, such as `["elected"]`.
+    // A list of critical moments, such as `["elected"]`.
     Moments(&'static [Moment]),
 }
 

@@ -17,7 +17,7 @@ impl Moment {
     /// Every protocol has this moment.
     pub const FORK: Moment = Moment {
         name: "fork",
-        doc: "The run changes its seed. The targets `itself` and `peer` are those of the latest critical moment.",
+        doc: "A run of a guided sweep changes its seed. The targets `itself` and `peer` are those of the latest critical moment.",
     };
 }
 

@@ -290,7 +290,7 @@ pub(super) fn find_completion_time(operation: &HistoryOperation) -> EventTime {
 pub(super) struct Timelines {
     /// Contains one timeline per key, in the order of [`KeyAccesses::keys`].
     pub(super) each: Vec<Timeline>,
-    /// A future read returns a value before the write of the value is invoked.
+    /// Reads from the future: each returns a value before any client has begun to write it.
     pub(super) future_reads: Vec<u32>,
 }
 

@@ -176,7 +176,8 @@ impl<'o> OrderingEdges<'o> {
         if spans.is_empty() {
             return None;
         }
-        // Overlapping edges that lead backward form a span. Each cycle lies within one span.
+        // Each edge to an earlier position covers an interval, and overlapping intervals form a span. Each cycle
+        // lies within one span.
         spans.sort_unstable();
         spans.dedup_by(|next, previous| {
             let overlaps = next.0 <= previous.1;

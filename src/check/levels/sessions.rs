@@ -284,7 +284,7 @@ impl<'a> ConstraintBuilder<'a> {
         }
     }
 
-    /// Versions that were visible at the session's previous access to the key need no new constraints.
+    /// Skips versions that the session already saw when it last accessed the key, because their constraints exist.
     fn add_constraints_for_visible_versions(&mut self, number: u32, (first, counts): (u32, &[u32])) {
         let (access, pair) = (self.accesses[number], self.order.pair[number as usize] as usize);
         let ignores_writes = access.is_read && self.level != Level::CausalConvergent;

@@ -208,7 +208,7 @@ impl RegisterSearchRules {
     }
 
     /// The rank of a write is the earliest return among the write and its readers.
-    fn add_search_moves_for_writes(&mut self, search: &DepthFirstSearch) {
+    fn add_candidate_writes(&mut self, search: &DepthFirstSearch) {
         let enabled = &search.enabled;
         for &operation in enabled {
             let RegisterChange { guard, leaves } = self.completed[operation as usize];
@@ -319,7 +319,7 @@ impl OperationChooser for RegisterSearchRules {
         }
         self.ranked.clear();
         match search.state {
-            UNNEEDED => self.add_search_moves_for_writes(search),
+            UNNEEDED => self.add_candidate_writes(search),
             state => self.add_search_moves_for_cas(search, state),
         }
         if has_pending {

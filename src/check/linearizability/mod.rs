@@ -203,7 +203,8 @@ impl SearchStrategy {
     }
 }
 
-/// A failed search often finds the longest linearizable prefix. To confirm this, the next search checks a
+/// A search that finds no linearization often still yields the longest linearizable prefix. To confirm this, the
+/// next search checks a
 /// prefix that is only `stride` operations longer.
 fn choose_length(possible: usize, impossible: usize, stride: usize) -> usize {
     (possible + stride).min(usize::midpoint(possible, impossible)).max(possible + 1)

@@ -88,7 +88,7 @@ fn find_impossible_result(case: &CheckInput, partition: &HistoryPartition) -> Op
 }
 
 /// Explains why `operation` is impossible, and returns the index of a contradicting operation, if any.
-pub(super) fn explain_refuted_operation(
+pub(super) fn explain_impossible_result(
     case: &CheckInput,
     partition: &HistoryPartition,
     operation: usize,

@@ -51,7 +51,7 @@ struct LatestWritesOfValue {
     /// The write that returned last, at the time `last_return`.
     last: u32,
     last_return: u32,
-    /// The latest return time of all writes of the value except the write `last`.
+    /// The latest time at which a write of this value returned, ignoring `last`.
     other_return: u32,
 }
 

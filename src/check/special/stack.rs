@@ -18,7 +18,8 @@
 //!
 //! A pending push took effect if a pop returned the value. The checker tries a few ways to assign the pending
 //! pops to the remaining values. A value must be popped before its *deadline*: the time at which another pop
-//! returns nil or a lower value. If the checker finds no legal order, an exhaustive search may be necessary.
+//! returns nil, or a value below it on the stack. If the checker finds no legal order, an exhaustive search may be
+//! necessary.
 
 use std::cmp::Reverse;
 
@@ -163,7 +164,7 @@ struct RemainingStackValues<'a> {
     pop_calls: MaximumSegmentTree,
     /// Lists values that are not yet candidates for the bottom value, from the latest to the earliest push.
     later_pushes: Vec<usize>,
-    /// Stores when each possible bottom value of the stack was popped.
+    /// The pop time of each value that could be at the bottom of the stack.
     candidates: MaximumSegmentTree,
 }
 

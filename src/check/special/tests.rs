@@ -38,7 +38,7 @@ fn check_history_by_search(small: &SmallHistory, budget: &mut Budget) -> Report 
     case.merge_object_results((0..case.partitions.len()).map(&mut search).collect())
 }
 
-/// Lists models for which the fast checkers rarely need a search if the history is small.
+/// Lists the models for which the fast checkers usually decide small histories without a search.
 const MODELS: [ModelName; 6] = [
     ModelName::Register,
     ModelName::CasRegister,

@@ -81,7 +81,7 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
     let contestants = read_contestants(args, &args.options.set, session)?;
     let mut baseline = args.baseline.as_deref().map(files::read_baseline).transpose()?;
     for entry in baseline.iter_mut().flat_map(|baseline| &mut baseline.contestants) {
-        // In baselines of early versions, the same settings have a different fingerprint.
+        // Early versions of atropos hashed the settings differently, so old baselines have other fingerprints.
         let mut known = contestants.iter().map(|contestant| contestant.scenario.list_fingerprints());
         if let Some(same) = known.find(|known| known.contains(&entry.settings)) {
             entry.settings.clone_from(&same[0]);
@@ -124,7 +124,7 @@ struct ContestantRuns {
     comparison: Comparison,
     worst_code: ExitCode,
     failed_loads: Vec<(Vec<String>, Comparison)>,
-    /// The load test omits contestants with clients that ignore the request rate.
+    /// If the clients of a contestant ignore the request rate, the load test skips this contestant.
     ignoring_rate: BTreeSet<String>,
 }
 

@@ -1,6 +1,5 @@
 //! `atropos sweep`: runs scenarios with many seeds. `run --seeds` and `merge` also use this module.
 
-mod guides;
 mod progress;
 mod table;
 
@@ -8,19 +7,20 @@ pub(super) use progress::{MIN_VALID, ScenarioSweep, StopReason, create_run_recor
 pub(super) use table::{ShardFile, ShardHeader, SweepTable};
 
 use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use self::guides::SweepGuides;
 use super::execution::FinishedRun;
 use super::run_options::{MAX_SEEDS, RunOptions, SeedRange, Shard, parse_simulated_time};
 use super::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder, scenario_file};
-use crate::base::SimTime;
+use crate::base::{ForkedSeed, Seed, SimTime};
 use crate::report::palette::{FAINT, style_text};
 use crate::report::summary_line::pluralize;
 use crate::report::{FileBatch, FileError};
-use crate::scenario::Scenario;
+use crate::run::Outcome;
+use crate::scenario::{ProtocolSpec, Scenario};
 use crate::sweep::{
     Guide, Interrupted, MAX_UNDELIVERED, RegressionSeed, Stopwatch, count_available_threads,
     in_order_with_window,
@@ -323,6 +323,44 @@ fn run_all_seeds(
             Ok(())
         },
     )
+}
+
+/// Contains a guide for each scenario of a guided sweep. An unguided sweep has no guides.
+struct SweepGuides(Vec<Mutex<Guide>>);
+
+impl SweepGuides {
+    fn new(plan: &SweepPlan) -> Self {
+        let scenarios = plan.scenarios.iter().filter(|_| plan.is_guided);
+        SweepGuides(scenarios.map(|_| Mutex::new(Guide::new(plan.seeds.seed(0)))).collect())
+    }
+
+    fn choose_run(&self, scenario: usize, seed: Seed) -> ForkedSeed {
+        self.lock_guide(scenario).map_or(seed.into(), |mut guide| guide.choose_run(seed))
+    }
+
+    /// Returns the number of abstract states that no earlier run reached.
+    fn add_run(&self, scenario: usize, outcome: &Outcome) -> Option<u64> {
+        Some(self.lock_guide(scenario)?.add_run(outcome))
+    }
+
+    fn describe_state_coverage(
+        &self,
+        plan: &SweepPlan,
+        sweeps: &mut [ScenarioSweep<'_>],
+        protocols: &[ProtocolSpec],
+    ) {
+        for (index, (sweep, subject)) in sweeps.iter_mut().zip(&plan.scenarios).enumerate() {
+            let protocol = protocols.iter().filter(|protocol| protocol.name == subject.scenario.protocol);
+            let moments: Vec<&str> =
+                protocol.flat_map(ProtocolSpec::list_moments).map(|one| one.name).collect();
+            sweep.state_coverage =
+                self.lock_guide(index).map(|guide| guide.coverage.format_summary(&moments));
+        }
+    }
+
+    fn lock_guide(&self, scenario: usize) -> Option<MutexGuard<'_, Guide>> {
+        Some(self.0.get(scenario)?.lock().unwrap_or_else(PoisonError::into_inner))
+    }
 }
 
 fn read_regression_seeds(plan: &SweepPlan) -> Result<Vec<(usize, RegressionSeed)>> {

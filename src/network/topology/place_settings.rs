@@ -16,7 +16,7 @@ pub const SECTION: Section = Section {
         /// Places of the nodes, in order of node id. If there are more nodes than places, the places repeat
         /// in the same order.
         nodes = None, KeyKind::Places;
-        /// Places of the clients, in order of client id. If there are more clients than places, the places
+        /// The location of each client, indexed by client id. If there are more clients than places, the places
         /// repeat in the same order. By default, clients have no place, and their messages have the latency
         /// of `[network]`.
         clients = None, KeyKind::Places;

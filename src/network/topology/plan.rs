@@ -8,8 +8,8 @@ use crate::base::SimDuration;
 /// Contains the settings of a topology.
 #[derive(Clone, PartialEq, Debug)]
 pub struct TopologyConfig {
-    /// The region, zone or rack of each node. If there are more nodes than places, the places repeat in the
-    /// same order.
+    /// The region, zone or rack of each node. If there are more nodes than places, nodes get their places
+    /// round-robin.
     pub nodes: Vec<Place>,
     /// The region, zone or rack of each client, or an empty list if clients have no location.
     pub clients: Vec<Place>,

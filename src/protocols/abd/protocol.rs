@@ -52,7 +52,10 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     // The recovery time covers four retries at the longest interval, and eight slow round trips.
-    let recovery = config.max_retry_interval() * 4 + scenario.estimate_slow_round_trip() * 8;
+    let recovery = scenario.find_longest_time(|settings| {
+        let config = read_config(settings);
+        config.max_retry_interval() * 4 + scenario.estimate_slow_round_trip() * 8
+    });
     Simulation::<Abd, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(AbdService, &scenario.clients, scenario.nodes))

@@ -60,9 +60,14 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     let service = KvService { any_node_reads: config.reads == ReadMode::Stale };
-    let timeouts = (config.election_timeout_min, config.max_election_timeout_after_back_off());
-    let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
-    let (latency, vote) = (scenario.network.tail_latency(), scenario.estimate_vote_time(max_heartbeat_delay));
+    let recovery = scenario.find_longest_time(|settings| {
+        let config = read_config(settings);
+        let timeouts = (config.election_timeout_min, config.max_election_timeout_after_back_off());
+        let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
+        let (latency, vote) =
+            (scenario.network.tail_latency(), scenario.estimate_vote_time(max_heartbeat_delay));
+        estimate_election_time(4, scenario.nodes, timeouts, latency, vote)
+    });
     let max_failures = config.quorums.max_failures(config.members as usize);
     // If the members can change, the quorum size is calculated for the initial members.
     let nodes = if config.supports_member_changes() { config.members } else { config.nodes };
@@ -73,6 +78,6 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_admin_commands(MultiPaxosAdmin::parse)
         .with_max_damaged_disks(max_failures as u32)
         .with_quorum(nodes as usize - max_failures)
-        .with_recovery_time(estimate_election_time(4, scenario.nodes, timeouts, latency, vote))
+        .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }

@@ -50,7 +50,10 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     assert_eq!(config.problems(), [], "a validated scenario");
     let service = PaxosClientAdapter { keys: scenario.clients.keys, fresh_after: config.fresh_after };
     // The recovery time covers ten ballots, each with the longest back-off and two round trips.
-    let recovery = (config.backoff_max + config.resend_after) * 10 + scenario.estimate_slow_round_trip() * 20;
+    let recovery = scenario.find_longest_time(|settings| {
+        let config = read_config(settings);
+        (config.backoff_max + config.resend_after) * 10 + scenario.estimate_slow_round_trip() * 20
+    });
     Simulation::<Paxos, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))

@@ -77,11 +77,15 @@ fn run_cluster<G: SupervisorProtocol>(scenario: &Scenario, seed: Seed, watcher: 
         ReplicationMode::InSync => AcknowledgementMode::InSync { min_in_sync: config.min_in_sync },
         ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => AcknowledgementMode::Durable,
     };
-    let (latency, vote) = (scenario.network.tail_latency(), scenario.estimate_vote_time(config.election_min));
-    let recovery = config.max_recovery_time(latency, vote);
-    let has_faults = !scenario.faults.is_empty() || scenario.liveness.healing.is_some();
-    // Without faults, supervisors never replace a primary.
-    let recovery = if has_faults { recovery } else { recovery - config.max_failover_delay() };
+    let recovery = scenario.find_longest_time(|settings| {
+        let config = read_config(settings).replicas;
+        let (latency, vote) =
+            (scenario.network.tail_latency(), scenario.estimate_vote_time(config.election_min));
+        let recovery = config.max_recovery_time(latency, vote);
+        let has_faults = !scenario.faults.is_empty() || scenario.liveness.healing.is_some();
+        // Without faults, supervisors never replace a primary.
+        if has_faults { recovery } else { recovery - config.max_failover_delay() }
+    });
     Simulation::<PrimarySecondary<Replica, G>, _, _>::new(cluster)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))

@@ -310,10 +310,11 @@ impl Raft {
     }
 
     /// With `activation = "apply"`, members may need the vote of a removed node until they apply the removal.
-    /// The removed node therefore reports its commit index to the members (etcd issue 12359).
+    /// The removed node therefore reports its commit index to the members (etcd issue 12359). A new voter that
+    /// cannot campaign yet does the same, and receives a later commit index (`inform_new_voter`).
     pub(super) fn report_commit_index(&self, candidate: Candidate, ctx: &mut Context<Self>) {
-        let is_removed = self.config.activation == MembershipActivation::Apply && !self.can_campaign();
-        if !is_removed || self.is_up_to_date(candidate) {
+        let cannot_campaign = self.config.activation == MembershipActivation::Apply && !self.can_campaign();
+        if !cannot_campaign || self.is_up_to_date(candidate) {
             return;
         }
         let index = self.commit_index;

@@ -59,14 +59,19 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     let service = KvService { any_node_reads: matches!(config.reads, ReadMode::Follower | ReadMode::Stale) };
-    let timeouts = (config.election_timeout_min, config.election_timeout_max);
-    let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
-    let (latency, vote) = (scenario.network.tail_latency(), scenario.estimate_vote_time(max_heartbeat_delay));
+    let recovery = scenario.find_longest_time(|settings| {
+        let config = read_config(settings);
+        let timeouts = (config.election_timeout_min, config.election_timeout_max);
+        let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
+        let (latency, vote) =
+            (scenario.network.tail_latency(), scenario.estimate_vote_time(max_heartbeat_delay));
+        estimate_election_time(10, scenario.nodes, timeouts, latency, vote)
+    });
     Simulation::<Raft, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(RaftAdmin::parse)
-        .with_recovery_time(estimate_election_time(10, scenario.nodes, timeouts, latency, vote))
+        .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }

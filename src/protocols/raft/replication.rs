@@ -329,6 +329,7 @@ impl Raft {
     }
 
     pub(super) fn commit_entries_up_to(&mut self, index: LogIndex, ctx: &mut Context<Self>) {
+        assert!(index <= self.log.last_index(), "commit_index <= last_index");
         self.commit_index = self.commit_index.max(index);
         while self.last_applied < self.commit_index {
             let next = self.last_applied.next();

@@ -414,7 +414,7 @@ fn linearizable_histories_are_durable() {
     assert!(linearizable > 2_000 && durable > 50 && violated > 500, "{seen}");
 }
 
-fn classify_operations_by_definition(
+fn classify_operations_by_brute_force(
     operations: &[HistoryOperation],
     specification: &Specification,
 ) -> [Vec<usize>; 6] {
@@ -523,7 +523,7 @@ fn durability_check_agrees_with_brute_force() {
     ) -> bool {
         let operations = history.operations().unwrap();
         let found = Durability::of(&operations, &specification).unwrap();
-        let expected = classify_operations_by_definition(&operations, &specification);
+        let expected = classify_operations_by_brute_force(&operations, &specification);
         let mut seen = SEEN.get();
         for (seen, list) in seen.iter_mut().zip(&expected) {
             *seen += u64::from(!list.is_empty());

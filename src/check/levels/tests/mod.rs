@@ -263,7 +263,7 @@ fn verdict_on_one_level_decides_other_levels() {
 }
 
 #[test]
-fn four_valid_guarantees_imply_the_session_level() {
+fn session_level_holds_if_all_four_guarantees_hold() {
     let valid = Level::GUARANTEES.map(LevelResult::new_valid);
     assert_eq!(combine_level_results(&valid[..3]).level_result(Level::Session).verdict, Verdict::Unknown);
     assert_eq!(combine_level_results(&valid).strongest(), [Level::Session]);

@@ -300,7 +300,7 @@ fn too_small_quorums_choose_a_second_command() {
 /// The leader loses its first proposal in a crash, and uses its ballot again for another command.
 #[test]
 #[should_panic(expected = "a ballot has at most one command for a slot")]
-fn reused_ballot_has_two_commands_for_a_slot() {
+fn reused_ballot_proposes_two_commands_for_a_slot() {
     let config = config_with_planted_bug(Bug::ReusesBallots);
     let promised = DiskRecord::Promise { ballot: new_ballot(1, 0) };
     let mut acceptor = TestNode::new(config);

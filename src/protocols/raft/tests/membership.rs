@@ -193,7 +193,8 @@ fn removed_leader_resigns_after_informing_a_majority() {
     assert_eq!(node.expire_timer(Timer::Election), [], "it does not campaign again");
 }
 
-/// A node may be the only possible leader until its removal is committed (dissertation §4.2.2).
+/// Until its removal is committed, a removed node might be the only one that can win an election (dissertation
+/// §4.2.2).
 #[test]
 fn node_with_uncommitted_removal_can_be_elected() {
     let entries = [create_noop_entry(1), create_configuration_entry(1, create_voter_configuration(&[1, 2]))];
