@@ -201,7 +201,8 @@ fn every_example_is_a_valid_scenario() {
             | Topic::Message(other, _)
             | Topic::Command(other, _) => other.name == spec.name,
             Topic::Check(check) => list_protocol_checks(spec).any(|own| own.name == check.name),
-            Topic::Moment(moment) => spec.list_moments().any(|own| own == moment),
+            // The engine reports the moment `fork` for every protocol.
+            Topic::Moment(moment) => moment.name == "fork" || spec.list_moments().any(|own| own == moment),
             Topic::Section(entry) | Topic::Key(entry, _) => {
                 entry.section.name == spec.name || !specs.iter().any(|other| other.name == entry.section.name)
             }

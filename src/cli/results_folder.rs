@@ -78,7 +78,7 @@ fn add_incomplete_results_suffix(name: &str, part: u32) -> String {
 
 /// Incomplete new results replace neither complete results nor results of other seeds, unless these are
 /// outdated. Returns true if the file `table` has the new results, and a message about kept or lost results.
-/// `outdated` lists files that only earlier results can contain.
+/// `outdated` lists files that an earlier run may have left, and that this run does not write.
 pub(super) fn publish_results(
     mut draft: FileBatch,
     folder: &Path,

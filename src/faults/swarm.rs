@@ -187,7 +187,7 @@ impl Swarm {
     }
 
     fn select_faults_and_settings(&self, seed: Seed) -> SelectedFaultsAndSettings {
-        let selection = self.select_with_added_faults(seed, Vec::new());
+        let selection = self.select_faults_and_settings_including(seed, Vec::new());
         let mut added = Vec::new();
         for (variation, value) in selection.settings.iter().filter(|_| self.selects_faults_at_moments(seed)) {
             if let VariedValue::WithFaults(_, kinds) = variation.values[*value] {
@@ -197,10 +197,14 @@ impl Swarm {
         let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(ADDED_FAULTS));
         added.retain(|_| stream.below(2) == 0);
         // The added faults can require other settings, so the selection starts again.
-        if added.is_empty() { selection } else { self.select_with_added_faults(seed, added) }
+        if added.is_empty() { selection } else { self.select_faults_and_settings_including(seed, added) }
     }
 
-    fn select_with_added_faults(&self, seed: Seed, added: Vec<&'static str>) -> SelectedFaultsAndSettings {
+    fn select_faults_and_settings_including(
+        &self,
+        seed: Seed,
+        added: Vec<&'static str>,
+    ) -> SelectedFaultsAndSettings {
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
         let mut generators = self.list_usable_fault_generators();
         generators.retain(|(kind, one)| added.contains(&kind.name) || stream(one.stream).chance(self.chance));

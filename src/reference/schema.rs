@@ -156,7 +156,9 @@ impl Reference {
         match kind.forms {
             [] | [[]] => {}
             [only] => then["required"] = json!(only),
-            all => then["oneOf"] = all.iter().map(|form| create_alternative_keys_schema(form, all)).collect(),
+            all => {
+                then["oneOf"] = all.iter().map(|form| create_schema_for_exclusive_keys(form, all)).collect()
+            }
         }
         if !kind.is_time_optional {
             then["anyOf"] = ["at", "every", "when"].map(|key| json!({ "required": [key] })).into();
@@ -278,7 +280,7 @@ fn key_type_depends_on_fault(key: &Key) -> bool {
 }
 
 /// Some keys of a fault exclude each other, such as `fast` and `slow` of `drift_clock`.
-fn create_alternative_keys_schema(form: &[&str], all: &[&[&str]]) -> Value {
+fn create_schema_for_exclusive_keys(form: &[&str], all: &[&[&str]]) -> Value {
     let others = all.iter().copied().flatten().filter(|key| !form.contains(key));
     let rejected: SchemaProperties = others.map(|key| ((*key).to_owned(), Value::Bool(false))).collect();
     json!({ "required": form, "properties": rejected })

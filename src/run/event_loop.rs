@@ -27,7 +27,7 @@ pub(super) enum RunEnd {
     Limit(String),
     /// With `liveness.stop_at_recovery`, the cluster recovered early and passed these checks.
     Recovered(Vec<CheckResult>),
-    /// With `liveness.stop_at_recovery`, nothing more can happen that the check `liveness` could judge.
+    /// With `liveness.stop_at_recovery`, the run ended early, because the check `liveness` can no longer fail.
     NotJudged,
 }
 

@@ -14,7 +14,7 @@ pub(super) struct RunLimitChecker {
     next_check: u64,
     /// The simulated time of the last check, and the number of events at the first check with the same time.
     instant: (SimTime, u64),
-    /// The total number of sent bytes at which the checker next measures the messages in transit.
+    /// When the total of sent bytes reaches this value, the checker measures the messages in transit again.
     next_measurement: u64,
 }
 

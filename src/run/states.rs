@@ -30,9 +30,9 @@ const MIN_INTERVAL: SimDuration = SimDuration::from_ms(25);
 const MAX_NODES: usize = 32;
 
 pub(super) struct StateRecorder {
-    /// The recorder ignores states before the last fork, and after the end of all faults.
+    /// The recorder keeps only states between the run's last change of seed and the end of all faults.
     period: (SimTime, SimTime),
-    /// The moments of the current event.
+    /// The critical moments that nodes reported while the engine handled the current event.
     pending: Vec<(NodeId, &'static str)>,
     /// For each node, the time at which each of its moments was last recorded.
     recorded_at: Vec<Vec<(&'static str, SimTime)>>,

@@ -81,7 +81,7 @@ settings! {
 pub struct Liveness {
     /// `None` selects the default time limit.
     pub within: Option<SimDuration>,
-    /// True if `within` is from a preset, whose limit applies only if the cluster can recover in time.
+    /// True if a preset set `within`. Such a limit is ignored if it is shorter than the estimated recovery time.
     pub has_preset_limit: bool,
     pub healing: Option<Healing>,
 }

@@ -48,7 +48,7 @@ impl Scenario {
         [self.protocol_settings.clone()].into_iter().chain(own)
     }
 
-    /// Returns the longest time, such as a recovery time, that `estimate` gives for the settings of any node.
+    /// Calls `estimate` with the settings of each node, and returns the longest duration.
     pub fn find_longest_time(&self, estimate: impl Fn(&Settings) -> SimDuration) -> SimDuration {
         self.list_protocol_settings().map(|settings| estimate(&settings)).max().unwrap_or_default()
     }

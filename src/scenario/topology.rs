@@ -64,7 +64,7 @@ impl<'p> Decoder<'p> {
         decoded
     }
 
-    /// If `roles` does not contain a role, its nodes get the places in `others`. The result is empty if a
+    /// Nodes whose role is not in `roles` get their places from `others`. The result is empty if a
     /// node has no place.
     fn assign_node_locations(&self, others: Vec<Place>, roles: &Settings) -> Vec<Place> {
         if roles.iter().next().is_none() {
@@ -95,7 +95,7 @@ impl<'p> Decoder<'p> {
             return None;
         }
         if let Some(nodes) = self.top.settings.count("nodes")
-            && let Some(extra) = self.list_places_with_positions("nodes").get(nodes as usize)
+            && let Some(extra) = self.list_places_with_source_spans("nodes").get(nodes as usize)
         {
             let count = if nodes == 1 { "is one node".to_owned() } else { format!("are {nodes} nodes") };
             let label = format!("no node is left for this place: there {count}");
@@ -113,7 +113,7 @@ impl<'p> Decoder<'p> {
         Some(TopologyConfig { nodes: of_nodes, clients: of_clients, distances, within, jitter: jitter.ok()? })
     }
 
-    fn list_places_with_positions(&self, key: &str) -> &'p [Value<'p>] {
+    fn list_places_with_source_spans(&self, key: &str) -> &'p [Value<'p>] {
         let places = self.root.get(SECTION.name).and_then(|table| table.get_ref().get(key));
         places.and_then(|places| places.get_ref().as_array()).map_or(&[], |places| &places[..])
     }
@@ -134,7 +134,7 @@ impl<'p> Decoder<'p> {
         let regions: BTreeSet<&str> = matrix.keys().flat_map(|(from, to)| [&from[..], &to[..]]).collect();
         let regions: Vec<&str> = regions.into_iter().collect();
         let before = self.problems.len();
-        let places = ["nodes", "clients"].map(|key| self.list_places_with_positions(key));
+        let places = ["nodes", "clients"].map(|key| self.list_places_with_source_spans(key));
         for element in places.into_iter().flatten() {
             let place = element.get_ref().as_str().and_then(Place::parse);
             if let Some(place) = place.filter(|place| !regions.contains(&place.region())) {

@@ -47,9 +47,9 @@ struct KnownState {
 
 /// Runs without forks try new settings and faults, which a fork cannot change.
 const UNFORKED_PERCENT: u64 = 30;
-/// Each fork starts from the best of so many random states.
+/// The number of states that are sampled for each fork. The fork starts from the best of them.
 const CANDIDATES: usize = 32;
-/// A fork needs about so many events after its state.
+/// The estimated number of events that a run executes after it forks.
 const EVENTS_OF_FORK: u64 = 2_000;
 
 impl Guide {
@@ -106,7 +106,7 @@ impl KnownStates {
         };
         known.visits += 1;
         let is_shorter = events < known.events && run.forks.len() <= known.run.forks.len();
-        // A run with other settings can reveal other bugs, so it can replace a somewhat shorter run.
+        // A run with other settings may replace the stored run even if it is longer: it can reveal other bugs.
         let has_other_settings = known.run.seed != run.seed && events < 4 * known.events + 2 * EVENTS_OF_FORK;
         if can_fork && (is_shorter || has_other_settings && draws.below(2) == 0) {
             *known = KnownState { visits: known.visits, run: Arc::clone(run), at, events };

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_growth_beyond_the_limit_ends_a_run() {
+    fn memory_above_the_limit_ends_a_run_only_if_it_still_grows() {
         let exhausts = |measurements: [u64; 3]| {
             let mut guard = MemoryGuard::new(Some(100));
             measurements.map(|resident| {

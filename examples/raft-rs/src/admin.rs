@@ -108,7 +108,7 @@ pub fn find_problem(request: &AdminRequest<'_>) -> Option<KeyProblem> {
     let Admin::Change(change) = parse(request.command)? else { return None };
     let config = Config::read(request.settings, request.nodes);
     let members = config.initial_members();
-    // The first and the last choice cannot both give the initial voters, unless all choices do.
+    // Trying the first and the last candidate is enough: if neither changes the voters, no candidate does.
     let has_effect = change.to_goal(&members, config.nodes, 0, |_| 0).is_some()
         || change.to_goal(&members, config.nodes, 0, |count| count - 1).is_some();
     let Config { nodes, voters, .. } = config;

@@ -4,7 +4,8 @@
 //! the leader reaches in steps:
 //!
 //! 1. Each new node becomes a learner, and catches up (dissertation of Ongaro, §4.2.1).
-//! 2. If the leader loses its vote, it transfers leadership and the goal to a remaining voter.
+//! 2. If the change removes the leader from the voters, the leader hands leadership and the change to another
+//! voter.
 //! 3. The leader changes the voters: one at a time, or through a joint configuration.
 
 use std::collections::BTreeSet;

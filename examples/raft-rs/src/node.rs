@@ -201,7 +201,7 @@ impl Process for Node {
                 let Some(to) = to.map(to_library_id).or(latest.map(|(id, _)| *id)) else { return };
                 self.library.transfer_leader(to);
             }
-            // The members are about to change, so they are no base for a goal.
+            // Ignore the command during another change, because it would start from outdated members.
             Admin::Change(_) if raft.has_pending_conf() || !self.members.voters_outgoing.is_empty() => return,
             Admin::Change(change) => {
                 let draw = |count: usize| ctx.random().between(0, count as u64 - 1) as usize;
@@ -248,8 +248,8 @@ impl Process for Node {
         sets.into_iter().map(|set| set.into_iter().filter_map(from_library_id).collect()).collect()
     }
 
-    /// A removed node can have outdated members. If a majority of these members is available, one of them
-    /// stores the next change, so the latest log decides.
+    /// Uses the members of the node with the latest log. A removed node can have outdated members, but every
+    /// majority of them includes a node that has the next change.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let (_, latest) = available.iter().max_by_key(|(_, node)| {
             let log = &node.library.raft.raft_log;
@@ -498,7 +498,7 @@ impl Node {
 
     fn redirect(&self, client: ClientId, id: RequestId, ctx: &mut Context<Self>) {
         let raft = &self.library.raft;
-        // A removed node gets no more messages, so its leader can be outdated forever.
+        // A removed node gets no more messages, so it may never learn that the leader has changed.
         let leader = from_library_id(raft.leader_id).filter(|_| raft.prs().get(raft.id).is_some());
         ctx.reply(client, id, KvResponse::NotLeader { leader });
     }

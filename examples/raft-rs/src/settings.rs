@@ -14,7 +14,7 @@ use crate::node::to_library_id;
 pub struct Config {
     pub nodes: u32,
     pub voters: u32,
-    /// `Auto` stands for simple changes, because such a proposal never contains a second change.
+    /// With `Auto`, a node proposes one change at a time, so the library never enters a joint configuration.
     pub transition: ConfChangeTransition,
     pub leader_removal: LeaderRemoval,
     /// Groups of nodes, from the highest priority to the lowest.

@@ -194,7 +194,7 @@ fn find_last_access_to_each_version(accesses: &KeyAccesses<'_>, completions: &[E
     let mut last: Vec<EventTime> = versions.iter().map(|&v| accesses.find_invocation_of_write(v)).collect();
     versions.sort_by_cached_key(|&version| completions[version as usize]);
     let mut seen = versions.into_iter().peekable();
-    // For each key, `newest` is the last invocation time of the confirmed writes.
+    // For each key, `newest` is the latest time at which a confirmed write was invoked.
     let mut newest = vec![0; accesses.keys.len()];
     for read in accesses.all.iter().filter(|access| access.is_read) {
         let version = read.version as usize;

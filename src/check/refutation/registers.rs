@@ -41,7 +41,7 @@ pub(super) struct RegisterAccesses {
     completion_times: Vec<u32>,
 }
 
-/// The times of writes are shifted by `TIME_SHIFT`: 0 means no write, and 1 means the initial value.
+/// This number is added to the time of each write, which reserves 0 for no write and 1 for the initial value.
 const TIME_SHIFT: u32 = 2;
 const INITIAL: u32 = 1;
 

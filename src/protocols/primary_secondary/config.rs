@@ -66,11 +66,11 @@ settings! {
         /// Number of secondaries that must hold a write before the primary acknowledges the write. The key
         /// `acks` applies only with `form = "semi-synchronous"`.
         pub acks: u32 = 1, REPLICAS;
-        /// Whether secondaries acknowledge writes before or after they are durable. With `disk`, a secondary
+        /// Whether a secondary acknowledges a write before or after it syncs the write. With `disk`, a secondary
         /// acknowledges only durable writes. With `memory`, a secondary acknowledges writes immediately, and
         /// can lose writes in a crash. The key `ack_on` applies only with `form = "semi-synchronous"`.
         pub ack_on: AckDurability = "disk";
-        /// Time that a primary waits for the acknowledgements of `acks` secondaries before `fallback`
+        /// Time that a primary waits for enough acknowledgements (`acks`) before `fallback`
         /// applies. The key `ack_timeout` applies only with `form = "semi-synchronous"`.
         pub ack_timeout: SimDuration = "10s", KeyKind::TIMEOUT;
         /// Behavior of a primary if fewer than `acks` secondaries acknowledge a write within `ack_timeout`.

@@ -37,7 +37,8 @@ pub(super) struct SessionOp {
     /// The state after the operation, or [`NONE`] if the state does not change.
     pub(super) leaves: StateId,
     pub(super) is_read_only: bool,
-    /// `writer` is the only operation that produces the state `guard`. With `n` operations, the initial state
+    /// `writer` is the only operation that puts the object into the required state (`guard`). With `n` operations,
+    /// the initial state
     /// of object `i` counts as write number `n + i`.
     pub(super) writer: u32,
     /// `event` is the index of the response. Without a response, `event` is the index of the call.

@@ -102,7 +102,7 @@ fn fetch_returns_a_limited_number_of_chosen_commands() {
     );
 }
 
-/// A promise omits applied slots, so the candidate must fetch their commands.
+/// An acceptor's promise omits the slots that it has applied, so the candidate must fetch those commands.
 #[test]
 fn candidate_fetches_chosen_commands_before_it_leads() {
     let mut node = TestNode::new(five_node_config());

@@ -246,7 +246,7 @@ fn leader_without_a_responsive_majority_steps_down() {
     let mut node = TestNode::start_as_elected_leader(config_with_check_quorum(), 3, &[]);
     node.acknowledge_entries(1, 0, 0);
     node.acknowledge_entries(2, 0, 0);
-    // Of three heartbeats, only two count as missed, because the followers responded before the first.
+    // The first heartbeat does not count as missed, because the followers have just responded. The next two count.
     for _ in 0..3 {
         node.expire_timer(Timer::Heartbeat);
     }
