@@ -157,7 +157,7 @@ impl Reference {
             [] | [[]] => {}
             [only] => then["required"] = json!(only),
             all => {
-                then["oneOf"] = all.iter().map(|form| create_schema_for_exclusive_keys(form, all)).collect()
+                then["oneOf"] = all.iter().map(|form| create_schema_for_exclusive_keys(form, all)).collect();
             }
         }
         if !kind.is_time_optional {

@@ -194,6 +194,23 @@ impl<'w, M> RunObserver<'w, M> {
     }
 
     #[cold]
+    fn record_happening<P: Process>(&mut self, at: SimTime, happening: &Happening<P>)
+    where
+        M: Monitor<P::Observation>,
+    {
+        self.faults.record_fault(at, happening);
+        if let Some(states) = &mut self.states {
+            states.on_happening(at, happening);
+        }
+        if let Happening::Crashed { node, .. } = happening {
+            self.monitor.on_crash(at, *node);
+        }
+        if self.traces {
+            self.watcher.on_line(TraceLine::new(self.event, at, happening, self.role_starts));
+        }
+    }
+
+    #[cold]
     fn forward_observation(&mut self, at: SimTime, node: NodeId, observation: &dyn fmt::Debug) {
         self.watcher.on_observation(observation);
         if self.traces {
@@ -215,16 +232,21 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         true
     }
 
+    /// Only a trace needs the most frequent events, so the engine makes no call for them in other runs.
+    #[inline]
     fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {
-        self.faults.record_fault(at, happening);
-        if let Some(states) = &mut self.states {
-            states.on_happening(at, happening);
-        }
-        if let Happening::Crashed { node, .. } = happening {
-            self.monitor.on_crash(at, *node);
-        }
-        if self.traces {
-            self.watcher.on_line(TraceLine::new(self.event, at, happening, self.role_starts));
+        use Happening::{ClientTimer, Durable, Message, Request, Response, Timer};
+        let is_frequent = matches!(
+            happening,
+            Message { .. }
+                | Request { .. }
+                | Response { .. }
+                | Timer { .. }
+                | ClientTimer { .. }
+                | Durable { .. }
+        );
+        if self.traces || !is_frequent {
+            self.record_happening(at, happening);
         }
     }
 
