@@ -7,7 +7,7 @@
 //! ```
 //!
 //! writes `results/reference/raft-bugs.csv`, `paxos-bugs.csv`, `multi-paxos-bugs.csv`, `primary-secondary-bugs.csv` and
-//! `abd-bugs.csv`. This takes an hour of CPU time. The row `sound` counts failures without a planted bug. Without
+//! `abd-bugs.csv`. This takes half an hour of CPU time. The row `sound` counts failures without a planted bug. Without
 //! `--ignored`, the test only hunts a few bugs that are easy to find.
 
 #![expect(
