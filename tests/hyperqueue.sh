@@ -1,0 +1,196 @@
+#!/usr/bin/env bash
+# Runs a sharded sweep on two HyperQueue workers, and kills one worker in the middle of a shard. The merged results must
+# be identical to those of an undisturbed sweep. See docs/many-machines.md.
+#
+# Usage: tests/hyperqueue.sh ATROPOS
+# Needs Linux with user namespaces, unshare, ip, pgrep, and python3 with venv. If python3 does not have HyperQueue, the
+# script installs it in a temporary folder.
+set -Eeuo pipefail
+trap 'fail "line $LINENO: \`$BASH_COMMAND\` exited with $?"' ERR
+
+version=0.27.0
+scenario=raft/storm
+seeds=0..32
+shards=4
+timeout_s=300
+
+fail() {
+    echo "hyperqueue.sh: $*" >&2
+    exit 1
+}
+
+# Usage: wait_until DESCRIPTION COMMAND...
+wait_until() {
+    local deadline=$((SECONDS + timeout_s))
+    until "${@:2}"; do
+        ((SECONDS < deadline)) || fail "timed out after $timeout_s s waiting until $1"
+        for name in "${!services[@]}"; do
+            is_alive "${services[$name]}" || fail "$name exited before $1"
+        done
+        sleep 0.05
+    done
+}
+
+is_alive() { grep -qs '^State:\s*[^ZX[:space:]]' "/proc/$1/status"; }
+has_exited() { ! is_alive "$1"; }
+is_paused() { grep -qs '^State:\s*T' "/proc/$1/status"; }
+has_rows() { grep -qs '^0x' "results/$scenario/shards/$1-of-$shards.shard".*.partial; }
+
+# The Python package has no `hq` program, and starts a worker only as a thread beside a server. So each worker process
+# starts an unused server, and redirects the link `hq-current` to the access file of the shared server.
+start_service() {
+    "$python" - "$1" >"logs/$1" 2>&1 <<'PYTHON' &
+import signal, sys
+from pathlib import Path
+from hyperqueue.cluster import LocalCluster, WorkerConfig
+
+name = sys.argv[1]
+cluster = LocalCluster(str(Path(name).resolve()))
+if name != "server":
+    link = Path(name, "hq-current")
+    link.unlink()
+    link.symlink_to(Path("server/hq-current").resolve())
+    cluster.start_worker(WorkerConfig(cores=1))
+Path(name, "ready").touch()
+signal.pause()
+PYTHON
+    services[$1]=$!
+    disown
+    wait_until "$1 is ready" test -e "$1/ready"
+}
+
+# Each task appends "SHARD INSTANCE WORKER_PID PID" to the file `starts`. HyperQueue counts instances from 0.
+submit_and_wait() {
+    timeout "$timeout_s" "$python" - "$shards" "$atropos" sweep "$scenario" --seeds "$seeds" --threads 1 <<'PYTHON'
+import sys
+from hyperqueue import Client, Job
+
+shards, *sweep = sys.argv[1:]
+task = f"""
+echo $HQ_TASK_ID $HQ_INSTANCE_ID $PPID $$ >>starts
+exec "$@" --shard $HQ_TASK_ID/{shards} >logs/shard-$HQ_TASK_ID-instance-$HQ_INSTANCE_ID 2>&1
+"""
+job = Job(default_workdir=".")
+for _ in range(int(shards)):
+    job.program(["sh", "-c", task, "sh", *sweep])
+client = Client("server")
+client.wait_for_jobs([client.submit(job)])
+PYTHON
+}
+
+# Usage: merge_and_compare FOLDER
+merge_and_compare() {
+    "$atropos" merge results --out "$1" --quiet >"logs/$1" 2>&1 || fail "\`atropos merge\` exited with $?"
+    diff -r undisturbed "$1" >&2 || fail "$1 differs from the undisturbed sweep"
+}
+
+run_cluster() {
+    declare -A services
+    ip link set lo up
+    # The server advertises its host name, which must resolve to the loopback address.
+    hostname localhost
+    start_service server
+    start_service worker-1
+    start_service worker-2
+    local victim=${services[worker-1]} survivor=${services[worker-2]} client shard orphan
+    submit_and_wait >logs/client 2>&1 &
+    client=$!
+
+    services[client]=$client
+    wait_until "worker-1 starts a shard" grep -qs "^[0-9]* 0 $victim " starts
+    read -r shard _ _ orphan < <(grep "^[0-9]* 0 $victim " starts)
+    wait_until "shard $shard has finished a seed" has_rows "$shard"
+
+    # The task outlives its worker. While the task is paused, only a retry can write its shard.
+    kill -STOP "$orphan"
+    wait_until "the task is paused" is_paused "$orphan"
+    local file=results/$scenario/shards/$shard-of-$shards.shard
+    [ ! -e "$file" ] || fail "shard $shard finished before the kill; increase \`seeds\`"
+    unset 'services[worker-1]' 'services[client]'
+    kill -9 "$victim"
+    wait_until "worker-1 has exited" has_exited "$victim"
+    echo "killed worker-1 with -9 during shard $shard/$shards"
+
+    wait_until "the job has ended" has_exited "$client"
+    wait "$client" || fail "the job failed or timed out"
+    grep -q "^$shard [1-9][0-9]* $survivor " starts || fail "worker-2 did not retry shard $shard"
+    [ "$(wc -l <starts)" -eq $((shards + 1)) ] || fail "expected $((shards + 1)) task starts, found: $(cat starts)"
+    is_paused "$orphan" || fail "the orphaned task is not paused, so it may have written the shard"
+    echo "worker-2 retried shard $shard/$shards"
+    merge_and_compare merged
+    echo "the merged results are identical to the undisturbed sweep"
+
+    # The death of the worker sent SIGTERM to the task, so the task now tries to save an incomplete shard.
+    kill -CONT "$orphan"
+    wait_until "the orphaned task has exited" has_exited "$orphan"
+    grep -q 'is complete and is kept' "logs/shard-$shard-instance-0" ||
+        fail "the orphaned task did not report that it kept the complete shard"
+    merge_and_compare merged-again
+    echo "the orphaned task resumed and kept the complete shard; the results are still identical"
+}
+
+clean_up() {
+    local code=$? init
+    trap - ERR
+    set +e
+    # The kernel kills all processes of a PID namespace when its first process exits.
+    if [ -n "$namespace" ]; then
+        init=$(pgrep -P "$namespace")
+        kill -9 "${init:-$namespace}"
+        wait "$namespace"
+    fi
+    [ "$code" -eq 0 ] || tail -v -n 12 "$work"/logs/* >&2 2>/dev/null
+    rm -rf "$work"
+}
+
+if [ "${1-}" = --in-namespace ]; then
+    atropos=$2 python=$3
+    run_cluster
+    exit
+fi
+
+[ $# -eq 1 ] || fail "expected 1 argument, found $#; usage: tests/hyperqueue.sh ATROPOS"
+atropos=$(type -P "$1") || fail "\`$1\` is not a program; pass the path of atropos"
+atropos=$(realpath "$atropos")
+script=$(realpath "$0")
+PATH=$PATH:/usr/sbin:/sbin
+for program in unshare ip hostname pgrep python3; do
+    command -v "$program" >/dev/null || fail "\`$program\` is not on PATH; install it"
+done
+
+# The server of the Python package listens on all addresses without authentication, so the cluster gets its own network.
+isolate=(unshare --map-root-user --net --uts --pid --mount-proc --kill-child)
+"${isolate[@]}" true || fail "cannot create namespaces; enable unprivileged user namespaces, or run as root"
+
+work=$(mktemp -d)
+namespace=
+trap clean_up EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM
+python=$(python3 -c 'import sys; print(sys.executable)')
+cd "$work"
+mkdir logs
+# HyperQueue workers leave temporary folders behind.
+export TMPDIR=$work TQDM_DISABLE=1
+
+if ! "$python" -c "import importlib.metadata as m; assert m.version('hyperqueue') == '$version'" 2>/dev/null; then
+    "$python" -m venv venv
+    python=$work/venv/bin/python
+    "$python" -m pip install --quiet --only-binary :all: "hyperqueue==$version" >logs/pip 2>&1 ||
+        fail "cannot install hyperqueue $version"
+fi
+
+echo "HyperQueue $version: $scenario, seeds $seeds, $shards shards, 2 workers"
+"$atropos" sweep "$scenario" --seeds "$seeds" --out undisturbed --quiet >logs/undisturbed 2>&1 ||
+    fail "the undisturbed sweep exited with $?"
+for table in sweep.csv sweep.json; do
+    [ -s "undisturbed/$scenario/$table" ] || fail "the undisturbed sweep wrote no $table"
+done
+
+# Bash runs traps during `wait`, but not during a foreground command.
+"${isolate[@]}" "$BASH" "$script" --in-namespace "$atropos" "$python" &
+namespace=$!
+code=0
+wait "$namespace" || code=$?
+namespace=
+exit "$code"
