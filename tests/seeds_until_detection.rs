@@ -52,7 +52,9 @@ const PRIMARY_SECONDARY: BugHunt = BugHunt { protocol: "primary-secondary", bugs
 const ABD: BugHunt = BugHunt { protocol: "abd", bugs: abd::BUGS };
 
 /// These bugs need settings that the scenario of their protocol rarely has.
-const SPECIAL_SCENARIOS: [(&str, &str); 4] = [
+const SPECIAL_SCENARIOS: [(&str, &str); 6] = [
+    ("primary-secondary/counts-old-acknowledgements", "primary-secondary-failovers"),
+    ("primary-secondary/forgets-epoch", "primary-secondary-failovers"),
     ("raft/changes-before-noop", "raft-members"),
     ("raft/lease-ignores-drift", "raft-leases"),
     ("raft/lease-through-transfer", "raft-leases"),
@@ -91,7 +93,7 @@ fn hunt(scenario: &Scenario, base: u64) -> Option<(u64, &'static str)> {
 #[test]
 fn special_scenarios_belong_to_known_bugs() {
     for (name, _) in SPECIAL_SCENARIOS {
-        assert!(raft::BUGS.iter().any(|bug| bug.name == name), "{name}");
+        assert!(raft::BUGS.iter().chain(primary_secondary::BUGS).any(|bug| bug.name == name), "{name}");
     }
 }
 

@@ -66,7 +66,8 @@ impl FromStr for ForkedSeed {
         let mut forked = ForkedSeed::from(seed.parse::<Seed>()?);
         for fork in forks.split('+') {
             let expected = || format!("`{fork}` is not a fork: expected SEED@TIME, as in 0x2a+0x77@1.5s");
-            let (seed, time) = fork.split_once('@').ok_or_else(expected)?;
+            let (seed, time) =
+                fork.split_once('@').filter(|(seed, _)| !seed.is_empty()).ok_or_else(expected)?;
             let at = SimTime::ZERO + parse_duration(time).map_err(|why| format!("in `{fork}`: {why}"))?;
             let earlier = forked.forks.last().map_or(SimTime::ZERO, |fork| fork.at);
             if at <= earlier {

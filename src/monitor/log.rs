@@ -81,7 +81,7 @@ impl Monitor<LogEvent> for LogMonitors {
         let last_index_before = log.last_index();
         let prefix_at = |index, term| match find_committed(index) {
             Some(committed) if !self.may_lose_commits => Some(committed.prefix),
-            _ => log_matching.prefixes.get(&(index, term)).map(|(prefix, _)| *prefix),
+            _ => log_matching.find_first_holder(index, term).map(|first| first.entry.prefix),
         };
         let updated = log.apply(event, prefix_at).map_err(|problem| format!("{node} {problem}"));
         self.events.count_node_event(node, event, removed);
@@ -188,8 +188,24 @@ impl Invariant for ElectionSafety {
 
 #[derive(Clone, Default, Debug)]
 pub(super) struct LogMatching {
-    /// For each entry, `prefixes` has the hash of the log up to this entry.
-    prefixes: HashTable<(u64, u64), (u64, NodeId)>,
+    /// `first[i - 1]` is the first entry that a node appended at index `i`. Most indices never get another entry.
+    first: Vec<FirstHolder>,
+    /// All other entries, by index and term.
+    later: HashTable<(u64, u64), FirstHolder>,
+}
+
+/// An entry, and the first node that appended an entry with its index and term.
+#[derive(Clone, Copy, Debug)]
+struct FirstHolder {
+    entry: ObservedEntry,
+    node: NodeId,
+}
+
+impl LogMatching {
+    fn find_first_holder(&self, index: u64, term: u64) -> Option<FirstHolder> {
+        let first = self.first.get((index as usize).wrapping_sub(1)).filter(|first| first.entry.term == term);
+        first.or_else(|| self.later.get(&(index, term))).copied()
+    }
 }
 
 impl Invariant for LogMatching {
@@ -199,13 +215,21 @@ impl Invariant for LogMatching {
     };
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
-        step.updated.clone()?;
+        step.updated.as_ref().map_err(String::clone)?;
         let node = step.node;
         let LogEvent::Appended { index, term, .. } = *step.event else { return Ok(()) };
         let Some(entry) = step.logs[node.index()].entry(index) else { return Ok(()) };
-        let (prefix, first) = *self.prefixes.get_or_insert_with((index, term), || (entry.prefix, node));
-        ensure(prefix == entry.prefix, || {
-            let both = format!("{first} and {node} both hold an entry of term {term} at index {index}");
+        let Some(first) = self.find_first_holder(index, term) else {
+            if index == self.first.len() as u64 + 1 {
+                self.first.push(FirstHolder { entry, node });
+            } else {
+                self.later.insert((index, term), FirstHolder { entry, node });
+            }
+            return Ok(());
+        };
+        ensure(first.entry.prefix == entry.prefix, || {
+            let both =
+                format!("{} and {node} both hold an entry of term {term} at index {index}", first.node);
             format!("{both}, but their logs differ up to it")
         })
     }

@@ -34,6 +34,8 @@ pub(super) struct LivenessChecker {
     checks_each_client: bool,
     clients_stop: Option<SimTime>,
     clients: Vec<ClientWaitState>,
+    /// The pending operations of each client, by process.
+    pending: Vec<BTreeMap<u64, PendingOperation>>,
     /// The groups `Reads` and `Writes` contain only clients that got a response after the end of faults.
     groups: [ClientWaitState; 3],
     /// The first late response to any single client, to writes, to reads, and to all operations.
@@ -99,6 +101,7 @@ impl LivenessChecker {
             checks_each_client: has_faults || scenario.liveness.within.is_some(),
             clients_stop: clients.until.filter(|_| !clients.reads_back).map(|until| SimTime::ZERO + until),
             clients: vec![ClientWaitState::default(); clients.clients as usize],
+            pending: vec![BTreeMap::new(); clients.clients as usize],
             groups: [ClientWaitState::default(), ClientWaitState::default(), all_operations],
             late: Default::default(),
             last_write: None,
@@ -122,24 +125,49 @@ impl LivenessChecker {
         }
         // Client `i` of `n` uses the process numbers `i`, `i + n`, `i + 2n`, …
         let client = (event.process % self.clients.len() as u64) as usize;
-        self.track_client_wait_time(LivenessScope::Client(client), event, from, now);
-        if event.kind != Kind::Invoke || self.clients[client].is_served {
-            let group = if is_read { ReadWriteFilter::Reads } else { ReadWriteFilter::Writes };
-            self.track_client_wait_time(LivenessScope::All(group), event, from, now);
+        let group = if is_read { ReadWriteFilter::Reads } else { ReadWriteFilter::Writes };
+        if event.kind == Kind::Invoke {
+            let group = self.clients[client].is_served.then_some(group);
+            self.clients[client].start_operation(now);
+            self.groups[ReadWriteFilter::Anything as usize].start_operation(now);
+            group.into_iter().for_each(|group| self.groups[group as usize].start_operation(now));
+            self.pending[client].insert(event.process, PendingOperation { invocation: event.clone(), group });
+            return;
         }
-        self.track_client_wait_time(LivenessScope::All(ReadWriteFilter::Anything), event, from, now);
+        let operation = self.pending[client].remove(&event.process);
+        let waiters = [group, ReadWriteFilter::Anything].map(LivenessScope::All);
+        for waiter in [LivenessScope::Client(client), waiters[0], waiters[1]] {
+            let own = operation.as_ref().filter(|operation| operation.belongs_to(waiter));
+            let (invocation, bound) = (own.map(|operation| &operation.invocation), self.bound);
+            let state = self.get_client_wait_state(waiter);
+            if let Some(wait) = state.end_operation(invocation, event.kind, [from, now], bound) {
+                self.record_late_response(waiter, &wait, invocation, [from, now]);
+            }
+        }
     }
 
-    fn track_client_wait_time(&mut self, waiter: LivenessScope, event: &Event, from: SimTime, now: SimTime) {
-        let bound = self.bound;
-        if let Some((wait, operation)) = self.get_client_wait_state(waiter).observe(event, from, bound) {
-            let index = if let LivenessScope::All(group) = waiter { 1 + group as usize } else { 0 };
-            let waited = now.since(wait.since.max(from));
-            let story = describe_client_wait(waiter, &wait, Some(&operation));
-            let bound = self.describe_liveness_bound(from);
-            let why = format!("{bound}; {story} until {now}, which took {waited}");
-            self.late[index].get_or_insert((waiter, (why, wait.limit)));
-        }
+    #[cold]
+    fn record_late_response(
+        &mut self,
+        waiter: LivenessScope,
+        wait: &ClientWait,
+        invocation: Option<&Event>,
+        [from, now]: [SimTime; 2],
+    ) {
+        let index = if let LivenessScope::All(group) = waiter { 1 + group as usize } else { 0 };
+        let waited = now.since(wait.since.max(from));
+        let story = describe_client_wait(waiter, wait, invocation);
+        let why = format!("{}; {story} until {now}, which took {waited}", self.describe_liveness_bound(from));
+        self.late[index].get_or_insert((waiter, (why, wait.limit)));
+    }
+
+    fn find_oldest_pending_operation(&self, waiter: LivenessScope) -> Option<Event> {
+        let clients = match waiter {
+            LivenessScope::Client(client) => &self.pending[client..=client],
+            LivenessScope::All(_) => &self.pending,
+        };
+        let own = clients.iter().flat_map(BTreeMap::values).filter(|operation| operation.belongs_to(waiter));
+        own.map(|operation| &operation.invocation).min_by_key(|event| (event.time, event.process)).cloned()
     }
 
     fn get_client_wait_state(&mut self, waiter: LivenessScope) -> &mut ClientWaitState {
@@ -224,6 +252,7 @@ impl LivenessChecker {
         let clients = clients.filter(is_connected).map(LivenessScope::Client);
         let mut paused = None;
         for waiter in clients.chain(groups).filter(|waiter| is_checked(*waiter)) {
+            let oldest = self.find_oldest_pending_operation(waiter);
             let waiting = self.get_client_wait_state(waiter);
             waiting.add_waiting_time(from, bound, end);
             let Some(wait) = &waiting.wait else { continue };
@@ -232,8 +261,7 @@ impl LivenessChecker {
                 paused.get_or_insert((client, wait.waited));
             }
             if let Some(limit) = wait.limit {
-                let oldest = waiting.pending.values().min_by_key(|event| event.time);
-                let story = describe_client_wait(waiter, wait, oldest.or(waiting.given_up.as_ref()));
+                let story = describe_client_wait(waiter, wait, oldest.as_ref().or(waiting.given_up.as_ref()));
                 let (bound, write) = (self.describe_liveness_bound(from), self.describe_last_write(end));
                 let detail = format!("{bound}; {write}; {story}; {}", (state.describe)());
                 return Ok(Some((detail, Some(limit))));
@@ -306,9 +334,25 @@ fn describe_client_wait(waiter: LivenessScope, wait: &ClientWait, operation: Opt
     format!("all clients have waited since {since} for a response to any {group}{example}")
 }
 
+#[derive(Clone, Debug)]
+struct PendingOperation {
+    invocation: Event,
+    /// `None` if the client had no response since the end of faults.
+    group: Option<ReadWriteFilter>,
+}
+
+impl PendingOperation {
+    fn belongs_to(&self, waiter: LivenessScope) -> bool {
+        match waiter {
+            LivenessScope::Client(_) | LivenessScope::All(ReadWriteFilter::Anything) => true,
+            LivenessScope::All(group) => self.group == Some(group),
+        }
+    }
+}
+
 #[derive(Clone, Default, Debug)]
 struct ClientWaitState {
-    pending: BTreeMap<u64, Event>,
+    pending: u64,
     given_up: Option<Event>,
     wait: Option<ClientWait>,
     /// `is_served` is true if a response arrived after the end of faults.
@@ -329,28 +373,42 @@ struct ClientWait {
     limit: Option<SimTime>,
 }
 
+impl ClientWait {
+    fn new(now: SimTime) -> Self {
+        ClientWait { since: now, attempt: Some(now), ..ClientWait::default() }
+    }
+}
+
 impl ClientWaitState {
-    /// Returns the wait and the operation if the event is a late response.
-    fn observe(&mut self, event: &Event, from: SimTime, bound: SimDuration) -> Option<(ClientWait, Event)> {
-        let now = event.time?;
-        let new_wait = || ClientWait { since: now, attempt: Some(now), ..ClientWait::default() };
-        if event.kind == Kind::Invoke {
-            self.pending.insert(event.process, event.clone());
-            self.wait.get_or_insert_with(new_wait).attempt.get_or_insert(now);
-            return None;
-        }
-        let operation = self.pending.remove(&event.process);
-        if event.kind == Kind::Info {
-            if self.pending.is_empty() {
+    fn start_operation(&mut self, now: SimTime) {
+        self.pending += 1;
+        self.wait.get_or_insert_with(|| ClientWait::new(now)).attempt.get_or_insert(now);
+    }
+
+    /// `invocation` is `None` if `start_operation` did not count the operation. Returns the wait if the response
+    /// is late.
+    #[inline]
+    fn end_operation(
+        &mut self,
+        invocation: Option<&Event>,
+        kind: Kind,
+        [from, now]: [SimTime; 2],
+        bound: SimDuration,
+    ) -> Option<ClientWait> {
+        self.pending -= u64::from(invocation.is_some());
+        if kind == Kind::Info {
+            if self.pending == 0 {
                 self.add_waiting_time(from, bound, now);
-                self.given_up = operation.or(self.given_up.take());
+                self.given_up = invocation.cloned().or(self.given_up.take());
             }
             return None;
         }
-        self.add_waiting_time(from, bound, now);
-        self.is_served |= now >= from;
-        let wait = std::mem::replace(&mut self.wait, (!self.pending.is_empty()).then(new_wait));
-        Some((wait.filter(|wait| wait.limit.is_some())?, operation?))
+        if now >= from {
+            self.add_waiting_time(from, bound, now);
+            self.is_served = true;
+        }
+        let wait = std::mem::replace(&mut self.wait, (self.pending > 0).then(|| ClientWait::new(now)));
+        wait.filter(|wait| wait.limit.is_some() && invocation.is_some())
     }
 
     /// Time without a pending operation does not count as waiting time.
@@ -472,6 +530,7 @@ mod tests {
             checks_each_client: true,
             clients_stop: None,
             clients: vec![ClientWaitState::default(); 2],
+            pending: vec![BTreeMap::new(); 2],
             groups: Default::default(),
             late: Default::default(),
             last_write: None,
