@@ -163,5 +163,6 @@ pub mod scenario;
 #[warn(missing_docs)]
 pub mod storage;
 pub mod sweep;
+pub mod timeline;
 #[warn(missing_docs)]
 pub mod workload;

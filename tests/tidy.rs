@@ -27,6 +27,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("compare", 9),
     ("report", 9),
     ("reference", 9),
+    ("timeline", 9),
     ("cli", 10),
     ("prelude", 10),
     ("main", 11),

@@ -10,6 +10,7 @@
 
 mod automaton;
 mod budget;
+mod contradiction;
 mod erased;
 mod levels;
 mod linearizability;
@@ -22,6 +23,7 @@ mod report;
 mod special;
 #[cfg(test)]
 mod tests;
+mod witness;
 
 pub use budget::Budget;
 pub use levels::{

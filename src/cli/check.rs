@@ -1,19 +1,24 @@
 //! `atropos check`: checks a history file.
 
+use std::ffi::OsStr;
+use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use clap::Args;
 
 use super::history_file::{HistoryFile, suggest_initial_value, suggest_models};
-use super::{CommandContext, CommandError, ExitCode, Result};
+use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::check::{
     ConsistencyReport, Durability, Level, LevelResult, ModelName, NamedModel, NilReads, SelectedModel,
     Specification, Staleness, Verbosity, Verdict,
 };
-use crate::history::{HistoryError, KeyDetection, Value};
+use crate::history::{History, HistoryError, KeyDetection, Value};
+use crate::report::FileBatch;
 use crate::report::history_check::HistoryCheckResults;
 use crate::report::summary_line::pluralize;
 use crate::sweep::{self, CheckLimits, RequestedConsistency, Stopwatch, read_peak_memory};
+use crate::timeline::{CheckedHistory, render_history_page};
 
 /// Check a history file of atropos, Jepsen, Knossos, Porcupine or elle-cli
 #[derive(Debug, Args)]
@@ -47,6 +52,10 @@ pub(super) struct CheckArguments {
     /// Print one JSON object
     #[arg(long)]
     pub(super) json: bool,
+    /// Draw the history as a web page, in timeline.html or with --html=PAGE in another file
+    #[arg(long, value_name = "PAGE", num_args = 0..=1, require_equals = true, conflicts_with = "verdict_only")]
+    #[arg(default_missing_value = results_folder::TIMELINE)]
+    html: Option<PathBuf>,
     /// Stop at the first invalid key and do not locate the violation
     #[arg(long, conflicts_with_all = ["level", "strongest", "staleness", "durability"])]
     verdict_only: bool,
@@ -159,7 +168,39 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
         staleness: staleness.transpose().map_err(|why| format!("--staleness: {why}"))?,
         durability: durability.transpose().map_err(|why| format!("--durability: {why}"))?,
     };
+    args.html.iter().try_for_each(|path| write_page(path, &history, &results, session))?;
     write_results(&results, args.json, session)
+}
+
+fn write_page(
+    path: &Path,
+    history: &History,
+    results: &HistoryCheckResults,
+    session: &mut CommandContext,
+) -> Result<()> {
+    let HistoryCheckResults { file, model, case, report, .. } = *results;
+    let name = path.file_name().and_then(OsStr::to_str).filter(|_| !path.is_dir());
+    let name = name.ok_or_else(|| format!("--html: `{}` is not the name of a file", path.display()))?;
+    if path.canonicalize().is_ok_and(|page| Path::new(file).canonicalize().is_ok_and(|input| input == page)) {
+        return Err(
+            format!("--html: the page would replace the history `{file}`; choose another file").into()
+        );
+    }
+    let weaker = results.level.map(|(result, _)| result).filter(|result| result.level != Level::Linearizable);
+    let of_level = weaker.and_then(|result| Some((result.level.name(), result.examples.first()?)));
+    let lost = results.durability.as_ref().filter(|found| found.verdict == Verdict::Invalid);
+    let violation = of_level.or_else(|| Some(("durability", lost?.examples.first()?)));
+    let (verdict, report) = (results.summarize_history_check().0, report.filter(|_| weaker.is_none()));
+    let page =
+        render_history_page(&CheckedHistory { file, model, history, case, verdict, report, violation });
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let mut draft = FileBatch::new(folder.unwrap_or(Path::new(".")))?;
+    draft.write(name, |file| file.write_all(page.as_bytes()))?;
+    draft.save_files()?;
+    if !session.quiet {
+        writeln!(session.choose_output_stream(), "To see the history, open {}\n", path.display())?;
+    }
+    Ok(())
 }
 
 fn write_results(results: &HistoryCheckResults, json: bool, session: &mut CommandContext) -> Result<()> {

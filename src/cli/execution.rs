@@ -5,12 +5,12 @@ use std::path::Path;
 
 use super::output::{format_replay_command, format_verdict};
 use super::replay::ReplayDifference;
-use super::results_folder::EarlierRun;
+use super::results_folder::{EarlierRun, TIMELINE};
 use super::{CommandContext, ExitCode};
 use crate::base::{ForkedSeed, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::history::HistoryOperation;
-use crate::report::palette::{BAD, style_text};
+use crate::report::palette::{BAD, HEADING, style_text};
 use crate::report::{RunResults, format_failed_checks, format_panic_summary, summary, summary_line};
 use crate::run::{LIVENESS, Outcome, TraceLine};
 use crate::scenario::Scenario;
@@ -18,6 +18,7 @@ use crate::sweep::{
     EventDigestRecorder, Interrupt, Interrupted, RunDifference, RunFunction, Stopwatch, has_panicked,
     run_guarded, run_twice_and_record_digests,
 };
+use crate::timeline::{PageNotes, Timeline};
 
 pub(super) struct FinishedRun {
     pub(super) outcome: Outcome,
@@ -26,6 +27,9 @@ pub(super) struct FinishedRun {
     pub(super) trail: Vec<u8>,
     pub(super) mismatch: Option<RunDifference>,
     pub(super) code: ExitCode,
+    /// [`FinishedRun::add_timeline`] sets the explanation of the failure and the content of `timeline.html`.
+    pub(super) explanation: Vec<String>,
+    pub(super) page: Option<String>,
 }
 
 impl FinishedRun {
@@ -55,7 +59,38 @@ impl FinishedRun {
         let mut results = RunResults::new(scenario, &outcome, &operations);
         results.wall_seconds = Some(watch.elapsed_seconds());
         let code = ExitCode::from_verdict(outcome.verdict, results.expected);
-        FinishedRun { outcome, operations, results, trail: Vec::new(), mismatch: None, code }
+        let (trail, explanation) = Default::default();
+        FinishedRun { outcome, operations, results, trail, mismatch: None, code, explanation, page: None }
+    }
+
+    /// Repeats the run to record it.
+    pub(super) fn add_timeline(
+        &mut self,
+        scenario: &Scenario,
+        session: &CommandContext,
+    ) -> Result<(), Interrupted> {
+        let may_continue = || !session.interrupt.is_interrupted();
+        let timeline = Timeline::record_again(session.runner, scenario, &self.outcome, &may_continue);
+        if may_continue() {
+            self.explanation = timeline.explain_failure(&self.outcome);
+            self.page = Some(timeline.render_page(&self.outcome, &PageNotes::default()));
+        }
+        if may_continue() { Ok(()) } else { Err(Interrupted) }
+    }
+
+    fn format_explanation(&self, results: Option<&Path>) -> String {
+        let mut text = String::new();
+        if !self.explanation.is_empty() {
+            text += &format!("\n{}\n", style_text(HEADING, "explanation"));
+            text.extend(self.explanation.iter().map(|line| format!("  {line}\n")));
+        }
+        match results.map(|folder| folder.join(TIMELINE)) {
+            Some(page) if self.page.is_some() => {
+                text + &format!("\nTo see the run, open {}\n", page.display())
+            }
+            Some(_) => text + &format!("\nTo see the run in {TIMELINE}, add --timeline.\n"),
+            None => text,
+        }
     }
 
     pub(super) fn discard_history_unless_failed(mut self) -> Self {
@@ -104,6 +139,7 @@ impl FinishedRun {
         };
         let note = earlier.note.as_ref().filter(|_| results.is_some() && !session.quiet);
         let note = note.map_or(String::new(), |note| format!("\n{note}\n"));
+        let text = if session.quiet { text } else { text + &self.format_explanation(results) };
         let out = session.choose_output_stream();
         out.write_all(text.as_bytes())?;
         if let Some(mismatch) = &self.mismatch {

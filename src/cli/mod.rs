@@ -166,7 +166,7 @@ impl Command {
             Command::Sweep(args) => args.options.json,
             Command::Compare(args) => args.options.json,
             Command::Merge(args) => args.json,
-            Command::Replay(args) => args.json,
+            Command::Replay(args) => args.has_machine_readable_output(),
             Command::Check(args) => args.json,
             Command::Validate(args) => args.json,
             Command::List(args) => args.json,

@@ -4,8 +4,8 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
+use clap::{Args, ValueEnum};
 use serde_json::Value;
 
 use super::execution::{FinishedRun, format_trace_line};
@@ -14,8 +14,10 @@ use super::run_options::parse_simulated_time;
 use super::{CommandContext, CommandError, ExitCode, Result, regressions, scenario_file};
 use crate::base::{Digest, ForkedSeed, NodeId, SimTime};
 use crate::report::{FileBatch, FileError, PartialFileWriter};
-use crate::run::{TraceLine, Watcher};
+use crate::run::{Outcome, TraceLine, Watcher};
+use crate::scenario::Scenario;
 use crate::sweep::{EventDigestRecorder, RegressionSeed, Stopwatch, has_exhausted_memory, run_guarded};
+use crate::timeline::{MAX_EVENTS, Timeline};
 
 /// Run one seed again and print every event
 #[derive(Debug, Args)]
@@ -31,7 +33,10 @@ pub(super) struct ReplayArguments {
     seed: Option<ForkedSeed>,
     /// Print the result as one JSON object instead of the trace. The file trace.jsonl contains the whole trace
     #[arg(long)]
-    pub(super) json: bool,
+    json: bool,
+    /// Print the trace for another viewer, and the report to stderr
+    #[arg(long, value_name = "FORMAT", conflicts_with = "json")]
+    trace: Option<TraceFormat>,
     /// Write results to DIR/SCENARIO/SEED/
     #[arg(long, value_name = "DIR", default_value = results_folder::DEFAULT)]
     out: PathBuf,
@@ -50,6 +55,16 @@ pub(super) struct ReplayArguments {
     node: Vec<NodeId>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum TraceFormat {
+    /// Trace Event Format, for Perfetto and chrome://tracing
+    Chrome,
+    /// A log with vector clocks, for ShiViz
+    Shiviz,
+    /// One JSON object for each line, as in trace.jsonl
+    Jsonl,
+}
+
 fn list_event_kinds() -> impl Iterator<Item = PossibleValue> {
     TraceLine::KINDS.iter().map(|(kind, description)| PossibleValue::new(*kind).help(*description))
 }
@@ -60,6 +75,28 @@ fn parse_node(text: &str) -> Result<NodeId, String> {
 }
 
 impl ReplayArguments {
+    pub(super) fn has_machine_readable_output(&self) -> bool {
+        self.json || self.trace.is_some()
+    }
+
+    fn find_viewer_format(&self) -> Option<TraceFormat> {
+        self.trace.filter(|format| *format != TraceFormat::Jsonl)
+    }
+
+    fn check_filters(&self, scenario: &Scenario) -> Result<()> {
+        if let Some(node) = self.node.iter().find(|node| node.0 >= scenario.nodes) {
+            let last = NodeId(scenario.nodes - 1);
+            return Err(CommandError::Input(format!("there is no node {node}: the last node is {last}")));
+        }
+        if self.find_viewer_format().is_some() && !(self.node.is_empty() && self.kind.is_empty()) {
+            let why = "--trace chrome and --trace shiviz need both ends of each message";
+            return Err(CommandError::Input(format!(
+                "{why}: use --from and --until instead of --node and --kind"
+            )));
+        }
+        Ok(())
+    }
+
     fn selects_event(&self, TraceLine { time, kind, place, .. }: &TraceLine) -> bool {
         let is_at_node = |node: &NodeId| {
             let name = node.to_string();
@@ -77,10 +114,7 @@ impl ReplayArguments {
 
 pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) -> Result<()> {
     let scenario = scenario_file::load_scenario(session.protocols, &args.scenario, &args.set)?;
-    if let Some(node) = args.node.iter().find(|node| node.0 >= scenario.nodes) {
-        let last = NodeId(scenario.nodes - 1);
-        return Err(CommandError::Input(format!("there is no node {node}: the last node is {last}")));
-    }
+    args.check_filters(&scenario)?;
     session.interrupt.listen_for_signals()?;
     let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());
     let scenario = scenario.with_forks(&seed);
@@ -91,6 +125,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     let known = path.as_deref().map(regressions::read).transpose()?.unwrap_or_default();
     let regression = path.as_deref().zip(known.iter().find(|regression| regression.forked_seed() == seed));
     let earlier_trail = fs::read(folder.join(results_folder::TRAIL));
+    let prints_lines = args.trace.map_or(!args.json && !session.quiet, |format| format == TraceFormat::Jsonl);
     let mut tracer = TraceWriter {
         // The replay prints the trace even if `trace.jsonl` cannot be written.
         file: FileBatch::new(&folder).and_then(|mut draft| Ok((draft.open(results_folder::TRACE)?, draft))),
@@ -98,8 +133,8 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         recorder: EventDigestRecorder::new(earlier_trail.unwrap_or_default()),
         line: None,
         args,
-        out: (!args.json && !session.quiet).then_some(&mut *session.out),
-        prints_all_lines: session.verbose,
+        out: prints_lines.then_some(&mut *session.out),
+        prints_all_lines: session.verbose || args.trace.is_some(),
         similar: Vec::new(),
         print_error: None,
     };
@@ -109,7 +144,9 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     tracer.flush_similar_lines();
     let TraceWriter { file, bytes_left, recorder, line, print_error, .. } = tracer;
     let event = recorder.find_first_different_event();
-    let run = FinishedRun { trail: recorder.trail, ..FinishedRun::new(&scenario, outcome?, watch) };
+    let mut run = FinishedRun { trail: recorder.trail, ..FinishedRun::new(&scenario, outcome?, watch) };
+    run.add_timeline(&scenario, session)?;
+    let print_error = print_error.or(print_trace_for_viewer(args, &scenario, &run.outcome, session)?.err());
     let line = line.filter(|line| Some(line.event) == event);
     let old = folder.join(results_folder::RESULTS);
     let current = (&run.results.digest, &scenario.list_fingerprints()[..]);
@@ -143,6 +180,30 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
+}
+
+/// The inner result is that of printing. If printing fails, the replay still saves its results.
+fn print_trace_for_viewer(
+    args: &ReplayArguments,
+    scenario: &Scenario,
+    outcome: &Outcome,
+    session: &mut CommandContext,
+) -> Result<io::Result<()>> {
+    let Some(format) = args.find_viewer_format() else { return Ok(Ok(())) };
+    let period = args.from.unwrap_or(SimTime::ZERO)..args.until.unwrap_or(SimTime::MAX);
+    let may_continue = || !session.interrupt.is_interrupted();
+    let timeline = Timeline::record_period(session.runner, scenario, outcome, period, &may_continue);
+    if !may_continue() {
+        return Err(CommandError::Interrupted);
+    }
+    if let Some(end) = timeline.find_truncation_time() {
+        let rest = format!("--from {end} prints the next part");
+        let _ = writeln!(session.err, "note: the trace is limited to {MAX_EVENTS} events; {rest}");
+    }
+    Ok(match format {
+        TraceFormat::Chrome => timeline.write_chrome_trace(session.out),
+        _ => timeline.write_shiviz_log(session.out),
+    })
 }
 
 struct TraceWriter<'a> {
@@ -210,7 +271,8 @@ impl TraceWriter<'_> {
             lines[0].text += &format!(" (last of {count} similar lines)");
         }
         let Some(out) = &mut self.out else { return };
-        if let Err(error) = lines.iter().try_for_each(|line| writeln!(out, "{}", format_trace_line(line))) {
+        let format = if self.args.trace.is_some() { format_trace_json } else { format_trace_line };
+        if let Err(error) = lines.iter().try_for_each(|line| writeln!(out, "{}", format(line))) {
             (self.out, self.print_error) = (None, Some(error));
         }
     }

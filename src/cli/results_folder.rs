@@ -27,6 +27,7 @@ const OPERATIONS: &str = "ops.csv";
 pub(super) const TRAIL: &str = "trail.bin";
 const SCENARIO: &str = "scenario.toml";
 pub(super) const TRACE: &str = "trace.jsonl";
+pub(super) const TIMELINE: &str = "timeline.html";
 pub(super) const SHARDS: &str = "shards";
 
 pub(super) fn format_shard_file_name(shard: Shard) -> String {
@@ -172,7 +173,7 @@ pub(super) fn remove_old_failures(
             continue;
         }
         // The file `results.json` is removed last, so that the next sweep can finish an interrupted removal.
-        let names = [HISTORY, OPERATIONS, TRAIL, SCENARIO, TRACE, RESULTS];
+        let names = [HISTORY, OPERATIONS, TRAIL, SCENARIO, TRACE, TIMELINE, RESULTS];
         names.iter().for_each(|name| drop(fs::remove_file(run.join(name))));
         let _ = fs::remove_dir(&run);
         removed += u64::from(!run.join(RESULTS).exists());
@@ -219,8 +220,10 @@ pub(super) fn read_earlier_run(folder: &Path, scenario: &Scenario) -> EarlierRun
 
 pub(super) fn save_run_results(dir: &Path, scenario: &Scenario, run: &FinishedRun) -> Result<(), FileError> {
     write_run_files(FileBatch::new(dir)?, scenario, run)?;
-    let outdated = if scenario.swarm.is_none() { &[SCENARIO, TRACE][..] } else { &[TRACE] };
-    report::remove_old_files(dir, outdated, &[RESULTS, HISTORY, OPERATIONS, TRAIL])
+    let mut outdated = vec![TRACE];
+    outdated.extend(scenario.swarm.is_none().then_some(SCENARIO));
+    outdated.extend(run.page.is_none().then_some(TIMELINE));
+    report::remove_old_files(dir, &outdated, &[RESULTS, HISTORY, OPERATIONS, TRAIL])
 }
 
 /// The files contain no wall-clock time, so two runs of a seed have identical files.
@@ -229,7 +232,7 @@ pub(super) fn write_run_files(
     scenario: &Scenario,
     run: &FinishedRun,
 ) -> Result<(), FileError> {
-    let FinishedRun { outcome, operations, results, trail, .. } = run;
+    let FinishedRun { outcome, operations, results, trail, page, .. } = run;
     let results = RunResults {
         wall_seconds: None,
         deterministic: None,
@@ -244,6 +247,9 @@ pub(super) fn write_run_files(
         let text =
             to_toml(&create_scenario_for_seed(&scenario.with_forks(&outcome.forked_seed()), outcome.seed));
         draft.write(SCENARIO, |file| file.write_all(text.as_bytes()))?;
+    }
+    if let Some(page) = page {
+        draft.write(TIMELINE, |file| file.write_all(page.as_bytes()))?;
     }
     draft.write(TRAIL, |file| file.write_all(trail))?;
     draft.save_files()

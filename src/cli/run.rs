@@ -7,6 +7,7 @@ use super::run_options::{RunOptions, SeedRange};
 use super::sweep::{SweepPlan, SweepScenario, run_sweep};
 use super::{CommandContext, Result, results_folder, scenario_file};
 use crate::base::ForkedSeed;
+use crate::check::Verdict;
 use crate::scenario::Scenario;
 
 /// Run a scenario, check the clients' histories and explain the result
@@ -25,6 +26,9 @@ pub(super) struct RunArguments {
     /// With --seeds, exit with 3 unless each kind of fault took effect in at least 5 % of the runs
     #[arg(long, requires = "seeds")]
     require_coverage: bool,
+    /// Write timeline.html for a valid run, too [default: only for an invalid run]
+    #[arg(long, conflicts_with = "seeds")]
+    timeline: bool,
     #[command(flatten)]
     pub(super) options: RunOptions,
 }
@@ -44,7 +48,10 @@ fn run_one_seed(args: &RunArguments, scenario: &Scenario, session: &mut CommandC
     let seed = seed.clone().unwrap_or_else(|| scenario.forked_seed());
     let scenario = &*scenario.with_forks(&seed);
     let (runner, interrupt) = (session.runner, &session.interrupt);
-    let run = FinishedRun::run_seed(runner, scenario, &seed, options.check_determinism, interrupt)?;
+    let mut run = FinishedRun::run_seed(runner, scenario, &seed, options.check_determinism, interrupt)?;
+    if run.mismatch.is_none() && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
+        run.add_timeline(scenario, session)?;
+    }
     session.exit_code = run.code;
     let folder = results_folder::prepare_results_folder(&options.out, scenario, session);
     let folder = folder.join(seed.to_string());

@@ -39,6 +39,10 @@ pub(super) struct EngineState<P: Process> {
     /// True if no link is blocked or stalled. If true, messages to idle nodes are delivered on the fast path.
     pub(super) all_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
+    /// True if the observer needs each sent message. All messages then take the slow path.
+    pub(super) reports_sends: bool,
+    /// True if message faults or the observer need each sent message.
+    inspects_sends: bool,
     pub(super) moment_faults: Vec<CriticalMomentFault>,
     /// True if faults or an observer need critical moments.
     pub(super) reports_moments: bool,
@@ -104,6 +108,8 @@ impl<P: Process> EngineState<P> {
             can_send_on_fast_path: false,
             all_links_open: false,
             message_faults: Vec::new(),
+            reports_sends: false,
+            inspects_sends: false,
             moment_faults: world.triggers.iter().cloned().map(CriticalMomentFault::new).collect(),
             reports_moments: !world.triggers.is_empty(),
             latest_moment: CriticalMomentNodes { node: NodeId(0), peer: None },
@@ -181,8 +187,9 @@ impl<P: Process> EngineState<P> {
     pub(super) fn update_link_fault_flags(&mut self) {
         self.all_links_open =
             self.network.partitions.is_empty() && !self.network.link_faults.has_stalled_link;
+        self.inspects_sends = self.reports_sends || !self.message_faults.is_empty();
         self.can_send_on_fast_path = self.network.can_use_fast_path()
-            && self.message_faults.is_empty()
+            && !self.inspects_sends
             && !self.decisions.has_random_number_overrides();
     }
 
@@ -220,23 +227,39 @@ impl<P: Process> EngineState<P> {
     ) {
         let link = sent.link;
         if self.network.partitions.blocks_link(link) {
-            return self.report_lost_message(link, event.kind(), Loss::Blocked, observer);
+            return self.drop_sent_message(link, &event, Loss::Blocked, observer);
         }
-        let mut delivery = decide_message_delivery(&mut self.network, &self.decisions, sent);
-        // A fault with the key `nth` also counts the messages that the network loses.
-        let mut effect = None;
-        if !self.message_faults.is_empty() {
-            effect = find_message_fault_effect(&mut self.message_faults, link, event.kind());
-            self.update_link_fault_flags();
+        let delivery = decide_message_delivery(&mut self.network, &self.decisions, sent);
+        if self.inspects_sends {
+            return self.send_inspected_message(link, delivery, event, observer);
         }
         if let Some(why) = delivery.loss {
             return self.report_lost_message(link, event.kind(), why, observer);
         }
         self.counters.count_link_effects(&delivery);
+        self.schedule_message_arrivals(link, &delivery, event);
+    }
+
+    /// Applies message faults, and reports the message to the observer.
+    #[inline(never)]
+    fn send_inspected_message(
+        &mut self,
+        link: LinkId,
+        mut delivery: Delivery,
+        event: Event<P>,
+        observer: &mut impl Observer<P>,
+    ) {
+        // A fault with the key `nth` also counts the messages that the network loses.
+        let effect = find_message_fault_effect(&mut self.message_faults, link, event.kind());
+        self.update_link_fault_flags();
+        if let Some(why) = delivery.loss {
+            return self.drop_sent_message(link, &event, why, observer);
+        }
+        self.counters.count_link_effects(&delivery);
         match effect {
             None => {}
             Some(MessageEffect::Drop) => {
-                return self.report_lost_message(link, event.kind(), Loss::Dropped, observer);
+                return self.drop_sent_message(link, &event, Loss::Dropped, observer);
             }
             Some(MessageEffect::Delay(by)) => {
                 self.counters.messages_delayed += 1;
@@ -248,24 +271,60 @@ impl<P: Process> EngineState<P> {
                 delivery.second = delivery.second.or(Some(delivery.first));
             }
         }
-        let duplicate = delivery.second.and_then(|second| Some((second, event.copy_message(None)?)));
-        self.schedule_message_arrival(link, delivery.first, event);
-        if let Some((second, event)) = duplicate {
-            self.schedule_message_arrival(link, second, event);
+        let reported = if self.reports_sends { event.copy_message(None) } else { None };
+        let (first, second) = self.schedule_message_arrivals(link, &delivery, event);
+        if let Some(message) = reported {
+            for arrival in [Some(first), second].into_iter().flatten() {
+                observer.on_send(self.now, &message.as_happening(), Some(arrival));
+            }
         }
     }
 
+    #[cold]
+    fn drop_sent_message(
+        &mut self,
+        link: LinkId,
+        event: &Event<P>,
+        why: Loss,
+        observer: &mut impl Observer<P>,
+    ) {
+        if self.reports_sends {
+            observer.on_send(self.now, &event.as_happening(), None);
+        }
+        self.report_lost_message(link, event.kind(), why, observer);
+    }
+
+    /// Returns the arrival times of the message and of its duplicate.
+    #[inline(always)]
+    fn schedule_message_arrivals(
+        &mut self,
+        link: LinkId,
+        delivery: &Delivery,
+        event: Event<P>,
+    ) -> (SimTime, Option<SimTime>) {
+        let duplicate = delivery.second.and_then(|second| Some((second, event.copy_message(None)?)));
+        let first = self.schedule_message_arrival(link, delivery.first, event);
+        (first, duplicate.map(|(second, event)| self.schedule_message_arrival(link, second, event)))
+    }
+
     #[inline]
-    fn schedule_message_arrival(&mut self, link: LinkId, arrival: Arrival, event: Event<P>) {
+    fn schedule_message_arrival(&mut self, link: LinkId, arrival: Arrival, event: Event<P>) -> SimTime {
         let at = self.network.enforce_fifo_order(link, arrival.at);
-        let Some((word, why)) = arrival.corrupted else { return self.schedule_event(at, event) };
-        // If a checksum detects the corruption, the receiver drops the message.
-        let Some(corrupted) = event.copy_message(Some(word)) else {
-            let message = CorruptedMessage { link, kind: event.kind(), why };
-            return self.schedule_event(at, Event::Fault(FaultEvent::Corrupted(Box::new(message))));
-        };
-        self.counters.count_lost_message(why);
-        self.schedule_event(at, corrupted);
+        match arrival.corrupted {
+            None => self.schedule_event(at, event),
+            Some((word, why)) => match event.copy_message(Some(word)) {
+                Some(corrupted) => {
+                    self.counters.count_lost_message(why);
+                    self.schedule_event(at, corrupted);
+                }
+                // If a checksum detects the corruption, the receiver drops the message.
+                None => {
+                    let message = CorruptedMessage { link, kind: event.kind(), why };
+                    self.schedule_event(at, Event::Fault(FaultEvent::Corrupted(Box::new(message))));
+                }
+            },
+        }
+        at
     }
 
     #[cold]

@@ -2,6 +2,7 @@
 
 use std::hash::Hash;
 
+use super::observer::Happening;
 use crate::base::{ClientId, Digest, JournalId, LinkId, NodeId, SimTime};
 use crate::network::{LinkFaultId, Loss, PartitionId};
 use crate::process::{Payload, Process, RequestId};
@@ -136,6 +137,17 @@ impl<P: Process> Event<P> {
             Event::Response { response, .. } => response.kind(),
             Event::Fault(FaultEvent::Corrupted(message)) => message.kind,
             _ => "event",
+        }
+    }
+
+    pub(super) fn as_happening(&self) -> Happening<'_, P> {
+        match *self {
+            Event::Message { from, to, ref message } => Happening::Message { from, to, message },
+            Event::Request { client, to, id, ref request } => Happening::Request { client, to, id, request },
+            Event::Response { from, client, id, ref response } => {
+                Happening::Response { from, client, id, response }
+            }
+            _ => unreachable!("nodes and clients send only messages, requests and responses"),
         }
     }
 

@@ -22,6 +22,10 @@ pub trait Observer<P: Process> {
     /// Called when an event occurs.
     fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {}
 
+    /// After [`World::report_sends`](super::World::report_sends), called when a message, request or response
+    /// is sent, and again for its duplicate. If `arrival` is `None`, a [`Happening::Lost`] follows at once.
+    fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {}
+
     /// Called when a node reports an observation, such as a committed entry.
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {}
 

@@ -190,6 +190,24 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.core.reports_moments = true;
     }
 
+    /// Reports each sent message to [`Observer::on_send`]. The run is slower, but has the same events.
+    pub fn report_sends(&mut self) {
+        self.core.reports_sends = true;
+        self.core.update_link_fault_flags();
+    }
+
+    /// Counts the writes of `node` if they need a sync, and the outputs that wait for a sync.
+    pub(crate) fn count_writes_and_held_outputs(&self, node: NodeId) -> (u64, usize) {
+        let state = &self.core.nodes[node.index()];
+        let writes = state.writes.as_ref().filter(|_| state.flags.writes_need_sync);
+        writes.map_or((0, 0), |writes| (writes.next_ticket, writes.delayed.len()))
+    }
+
+    /// Lists the nodes that a partition prevents `node` from sending to.
+    pub(crate) fn list_unreachable_nodes(&self, node: NodeId) -> Vec<NodeId> {
+        self.filter_nodes(|to| to != node && self.core.network.partitions.blocks_link(LinkId::new(node, to)))
+    }
+
     pub(crate) fn reduce_workload_between_faults(&mut self, share: Probability) {
         self.core.calm_share = share;
     }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::details::{DetailReporter, RunDetail, describe_message};
 use super::fault_occurrences::FaultRecorder;
 use super::limits::{RunLimitChecker, RunProgress};
 use super::liveness::LivenessChecker;
@@ -41,6 +42,9 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     world: &mut World<P, C>,
     observer: &mut RunObserver<'_, M>,
 ) -> RunEnd {
+    if observer.details.is_some() {
+        world.report_sends();
+    }
     let end = SimTime::ZERO + scenario.duration;
     let mut limits = RunLimitChecker::new(scenario.limits);
     let mut forks = scenario.forks_of_seed(seed).iter().filter(|fork| fork.at <= end).peekable();
@@ -124,8 +128,8 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             observer.event -= 1;
             break;
         }
-        if let Some(states) = &mut observer.states {
-            states.record_pending_moments(world, observer.event);
+        if observer.inspects_world {
+            observer.inspect_world(world);
         }
         // The backlog is measured during the run, because clients may stop before the run ends.
         if observer.event.is_multiple_of(EVENTS_PER_BACKLOG) && observer.liveness.is_active(world.now()) {
@@ -151,7 +155,12 @@ pub(super) struct RunObserver<'w, M> {
     pub(super) recorder: Recorder,
     pub(super) faults: FaultRecorder,
     pub(super) watcher: &'w mut dyn Watcher,
+    /// True if the watcher needs trace lines or details.
     traces: bool,
+    forwards_lines: bool,
+    details: Option<Box<DetailReporter>>,
+    /// True if `states` or `details` need the state of the world after each event.
+    inspects_world: bool,
     /// True if the watcher needs observations or their trace lines.
     forwards_observations: bool,
     role_starts: &'w [NodeId],
@@ -176,12 +185,19 @@ impl<'w, M> RunObserver<'w, M> {
     ) -> Self {
         let last_fork = scenario.forks_of_seed(seed).last().map_or(SimTime::ZERO, |fork| fork.at);
         let period = (last_fork, scenario.liveness.healing.map_or(SimTime::MAX, |healing| healing.at));
+        let needs_details = watcher.needs_details();
+        if needs_details {
+            watcher.on_detail(0, SimTime::ZERO, RunDetail::Model(model));
+        }
         RunObserver {
             monitor,
             recorder: Recorder::default(),
             faults: FaultRecorder::default(),
-            traces: watcher.traces(),
-            forwards_observations: watcher.traces() || watcher.listens(),
+            traces: watcher.traces() || needs_details,
+            forwards_lines: watcher.traces(),
+            details: needs_details.then(|| Box::new(DetailReporter::new(scenario.nodes))),
+            inspects_world: scenario.records_states || needs_details,
+            forwards_observations: watcher.traces() || watcher.listens() || needs_details,
             watcher,
             role_starts: &scenario.role_starts,
             event: 0,
@@ -206,14 +222,62 @@ impl<'w, M> RunObserver<'w, M> {
             self.monitor.on_crash(at, *node);
         }
         if self.traces {
+            self.forward_happening(at, happening);
+        }
+    }
+
+    #[inline(never)]
+    fn forward_happening<P: Process>(&mut self, at: SimTime, happening: &Happening<P>) {
+        if self.forwards_lines {
             self.watcher.on_line(TraceLine::new(self.event, at, happening, self.role_starts));
+        }
+        if let Some(details) = &mut self.details {
+            let report = &mut |detail: RunDetail<'_>| self.watcher.on_detail(self.event, at, detail);
+            details.report_happening(happening, self.role_starts, report);
         }
     }
 
     #[cold]
-    fn forward_observation(&mut self, at: SimTime, node: NodeId, observation: &dyn fmt::Debug) {
+    fn forward_operation(&mut self, event: &history::Event) {
+        let time = event.time.unwrap_or_default();
+        if self.details.is_some() {
+            self.watcher.on_detail(self.event, time, RunDetail::HistoryEvent);
+        }
+        if self.forwards_lines {
+            let key = event.key.as_ref().map_or(String::new(), |key| format!(" key {key}"));
+            let text = format!("{} {}{key} {}", event.kind.name(), event.f, event.value);
+            let place = format!("process {}", event.process);
+            self.watcher.on_line(TraceLine { event: self.event, time, kind: "operation", place, text });
+        }
+    }
+
+    #[inline(never)]
+    fn inspect_world<P: Process, C: Client<P>>(&mut self, world: &World<P, C>) {
+        if let Some(states) = &mut self.states {
+            states.record_pending_moments(world, self.event);
+        }
+        if let Some(details) = &mut self.details {
+            details
+                .report_changes(world, &mut |detail| self.watcher.on_detail(self.event, world.now(), detail));
+        }
+    }
+
+    #[cold]
+    fn forward_observation<O: fmt::Debug>(&mut self, at: SimTime, node: NodeId, observation: &O)
+    where
+        M: Monitor<O>,
+    {
         self.watcher.on_observation(observation);
-        if self.traces {
+        if self.details.is_some() {
+            let text = &|| format_event(node, observation, self.role_starts);
+            let is_violated = |name: &&str| self.monitor.violation(name).is_some();
+            let violated = match self.monitor.is_violated() {
+                true => self.monitor.names().iter().copied().filter(is_violated).collect(),
+                false => Vec::new(),
+            };
+            self.watcher.on_detail(self.event, at, RunDetail::Observed { node, text, violated: &violated });
+        }
+        if self.forwards_lines {
             let text = format_event(node, observation, self.role_starts);
             let place = node.to_string();
             self.watcher.on_line(TraceLine { event: self.event, time: at, kind: "observe", place, text });
@@ -250,6 +314,12 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         }
     }
 
+    fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {
+        describe_message(message, self.role_starts, &mut |message| {
+            self.watcher.on_detail(self.event, at, RunDetail::Sent { message, arrival });
+        });
+    }
+
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {
         self.monitor.observe(at, node, observation);
         if self.forwards_observations {
@@ -259,10 +329,7 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
 
     fn on_operation(&mut self, event: history::Event) {
         if self.traces {
-            let key = event.key.as_ref().map_or(String::new(), |key| format!(" key {key}"));
-            let text = format!("{} {}{key} {}", event.kind.name(), event.f, event.value);
-            let (time, place) = (event.time.unwrap_or_default(), format!("process {}", event.process));
-            self.watcher.on_line(TraceLine { event: self.event, time, kind: "operation", place, text });
+            self.forward_operation(&event);
         }
         self.liveness.observe(&event);
         if let Some(online) = &mut self.online {

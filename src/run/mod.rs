@@ -5,6 +5,7 @@
 //! * [`unfold`] replaces swarm testing in a scenario with the random faults and settings of one seed.
 
 mod consistency;
+mod details;
 mod event_loop;
 mod fault_occurrences;
 mod limits;
@@ -17,6 +18,8 @@ mod states;
 mod swarm;
 mod trace;
 
+#[doc(hidden)]
+pub use details::{MessageDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
 pub use outcome::{
     CHECKS, CheckResult, LIMITS, LINEARIZABILITY, LIVENESS, MeasurementResult, Measures, NOT_JUDGED, Outcome,

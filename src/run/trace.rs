@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::details::RunDetail;
 use crate::base::{Digest, LinkId, NodeId, SimTime};
 use crate::engine::{DiskFaultEffect, Happening, Loss};
 use crate::process::{Payload, Process, renumber_nodes_in_text};
@@ -22,6 +23,16 @@ pub trait Watcher {
 
     /// Receives each observation that a node reports to the monitors. The digest does not cover observations.
     fn on_observation(&mut self, _observation: &dyn fmt::Debug) {}
+
+    /// If `needs_details` returns true, the run calls [`on_detail`](Watcher::on_detail).
+    #[doc(hidden)]
+    fn needs_details(&self) -> bool {
+        false
+    }
+
+    /// Event numbers begin at 1.
+    #[doc(hidden)]
+    fn on_detail(&mut self, _event: u64, _at: SimTime, _detail: RunDetail<'_>) {}
 
     /// The digest covers all events so far. If `on_event` returns false, the run ends.
     fn on_event(&mut self, _digest: Digest) -> bool {
@@ -140,7 +151,7 @@ fn describe_disk_fault(trouble: DiskFaultEffect) -> String {
     }
 }
 
-fn describe_message_loss(why: Loss) -> &'static str {
+pub(super) fn describe_message_loss(why: Loss) -> &'static str {
     match why {
         Loss::Chance => "lost by chance",
         Loss::Blocked => "the link is blocked",

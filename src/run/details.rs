@@ -1,0 +1,187 @@
+//! Reports what a timeline needs beyond the trace, such as sent messages and the outputs that wait for a sync.
+
+use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault};
+
+use super::trace::{TraceLine, describe_message_loss, format_event};
+use crate::base::{Address, Digest, LinkId, NodeId, SimDuration, SimTime};
+use crate::check::SelectedModel;
+use crate::engine::{Happening, World};
+use crate::faults::Action;
+use crate::process::{Client, Payload, Process, RequestId};
+
+/// Texts are functions, because a watcher may keep only a part of a long run.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub enum RunDetail<'a> {
+    /// The model precedes the first event.
+    Model(&'a SelectedModel),
+    /// If `arrival` is `None`, the next detail is `Lost`.
+    Sent {
+        message: MessageDetail<'a>,
+        arrival: Option<SimTime>,
+    },
+    Received(MessageDetail<'a>),
+    Lost {
+        link: LinkId,
+        why: &'static str,
+    },
+    /// A node or client handles something other than a message. `kind` is one of [`TraceLine::KINDS`].
+    Handled {
+        place: Address,
+        kind: &'static str,
+        text: &'a dyn Fn() -> String,
+    },
+    /// The preceding `durable` event has completed this number of writes.
+    Synced {
+        writes: u64,
+    },
+    /// `violated` lists the invariants that this or an earlier observation has violated.
+    Observed {
+        node: NodeId,
+        text: &'a dyn Fn() -> String,
+        violated: &'a [&'static str],
+    },
+    /// A client has added an event to the history.
+    HistoryEvent,
+    Crashed {
+        node: NodeId,
+        writes_lost: u64,
+    },
+    Started {
+        node: NodeId,
+    },
+    Paused {
+        node: NodeId,
+        lasts: SimDuration,
+    },
+    FaultBegan {
+        action: &'a Action,
+        targets: &'a [NodeId],
+        lasts: Option<SimDuration>,
+    },
+    FaultEnded {
+        action: &'a Action,
+        targets: &'a [NodeId],
+    },
+    FaultsCleared,
+    /// For each node, lists the nodes that a partition prevents it from sending to.
+    Unreachable(&'a [Vec<NodeId>]),
+    /// The state of a node after the event. `writes` counts all its writes, or is 0 if they need no sync.
+    NodeState {
+        node: NodeId,
+        leads: Option<u64>,
+        writes: u64,
+        held_outputs: usize,
+    },
+}
+
+#[derive(Clone, Copy)]
+pub struct MessageDetail<'a> {
+    pub link: LinkId,
+    pub kind: &'static str,
+    /// A response has the id of its request.
+    pub request: Option<RequestId>,
+    pub payload_hash: u64,
+    pub text: &'a dyn Fn() -> String,
+}
+
+pub(super) struct DetailReporter {
+    nodes: u32,
+    /// The nodes that have run a handler in the current event.
+    active_nodes: Vec<NodeId>,
+    have_partitions_changed: bool,
+}
+
+impl DetailReporter {
+    pub(super) fn new(nodes: u32) -> Self {
+        DetailReporter { nodes, active_nodes: Vec::new(), have_partitions_changed: false }
+    }
+
+    pub(super) fn report_happening<P: Process>(
+        &mut self,
+        happening: &Happening<P>,
+        roles: &[NodeId],
+        report: &mut dyn FnMut(RunDetail<'_>),
+    ) {
+        use Happening::*;
+        let text = &|| TraceLine::new(0, SimTime::ZERO, happening, roles).text;
+        let mut handle = |place: Address, kind| {
+            self.active_nodes.extend(place.as_node());
+            report(RunDetail::Handled { place, kind, text });
+        };
+        match *happening {
+            Message { .. } | Request { .. } | Response { .. } => {
+                describe_message(happening, roles, &mut |message| {
+                    self.active_nodes.extend(message.link.to.as_node());
+                    report(RunDetail::Received(message));
+                });
+            }
+            Lost { link, why, .. } => report(RunDetail::Lost { link, why: describe_message_loss(why) }),
+            Timer { node, .. } => handle(node.into(), "timer"),
+            ClientTimer { client, .. } => handle(client.into(), "timer"),
+            Admin { node, .. } => handle(node.into(), "admin"),
+            Disk { node, .. } => handle(node.into(), "disk"),
+            Durable { node, writes } => {
+                handle(node.into(), "durable");
+                report(RunDetail::Synced { writes });
+            }
+            Started { node, .. } => {
+                handle(node.into(), "start");
+                report(RunDetail::Started { node });
+            }
+            Crashed { node, writes_lost, .. } => {
+                handle(node.into(), "crash");
+                report(RunDetail::Crashed { node, writes_lost });
+            }
+            Paused { node, lasts, .. } => report(RunDetail::Paused { node, lasts }),
+            Fault { action, targets, lasts } => report(RunDetail::FaultBegan { action, targets, lasts }),
+            Over { action, targets } => report(RunDetail::FaultEnded { action, targets }),
+            Settled { .. } => {
+                self.have_partitions_changed = true;
+                report(RunDetail::FaultsCleared);
+            }
+            Connectivity { .. } => self.have_partitions_changed = true,
+            Moment { .. } => {}
+        }
+    }
+
+    /// Call this function after each event.
+    pub(super) fn report_changes<P: Process, C: Client<P>>(
+        &mut self,
+        world: &World<P, C>,
+        report: &mut dyn FnMut(RunDetail<'_>),
+    ) {
+        for node in self.active_nodes.drain(..) {
+            let (writes, held_outputs) = world.count_writes_and_held_outputs(node);
+            let leads = world.process(node).and_then(P::leads);
+            report(RunDetail::NodeState { node, leads, writes, held_outputs });
+        }
+        if std::mem::take(&mut self.have_partitions_changed) {
+            let unreachable = (0..self.nodes).map(|node| world.list_unreachable_nodes(NodeId(node)));
+            report(RunDetail::Unreachable(&unreachable.collect::<Vec<_>>()));
+        }
+    }
+}
+
+/// Calls `report` if `happening` is a message, a request or a response.
+pub(super) fn describe_message<P: Process>(
+    happening: &Happening<P>,
+    roles: &[NodeId],
+    report: &mut dyn FnMut(MessageDetail<'_>),
+) {
+    fn inspect(payload: &impl Payload) -> (&'static str, u64, &dyn fmt::Debug) {
+        (payload.kind(), BuildHasherDefault::<Digest>::default().hash_one(payload), payload)
+    }
+    let (link, node, request, (kind, payload_hash, payload)) = match *happening {
+        Happening::Message { from, to, message } => (LinkId::new(from, to), from, None, inspect(message)),
+        Happening::Request { client, to, id, request } => {
+            (LinkId::new(client, to), to, Some(id), inspect(request))
+        }
+        Happening::Response { from, client, id, response } => {
+            (LinkId::new(from, client), from, Some(id), inspect(response))
+        }
+        _ => return,
+    };
+    report(MessageDetail { link, kind, request, payload_hash, text: &|| format_event(node, payload, roles) });
+}

@@ -1,0 +1,135 @@
+//! Writes a recording in the Trace Event Format of Chrome, which Perfetto and `chrome://tracing` open.
+//!
+//! Each node and client is a process. Steps are slices, and messages are flows between slices. Operations, roles
+//! and faults are asynchronous slices, because they can overlap.
+
+use std::io::{self, Write};
+use std::ops::Range;
+
+use serde_json::{Value, json};
+
+use super::operations::Operations;
+use super::recording::{Delivery, Recording};
+use crate::base::SimTime;
+
+/// Handlers take no simulated time, but a flow needs a slice with a duration.
+const MAX_SLICE_NS: u64 = 10_000;
+
+struct TraceEventWriter<'a> {
+    out: &'a mut dyn Write,
+    period: &'a Range<SimTime>,
+    count: u64,
+}
+
+impl TraceEventWriter<'_> {
+    fn write(&mut self, lane: usize, at: SimTime, mut event: Value) -> io::Result<()> {
+        // Some viewers hide the process 0.
+        (event["pid"], event["tid"]) = ((lane + 1).into(), (lane + 1).into());
+        event["ts"] = convert_to_microseconds(at.clamp(self.period.start, self.period.end).as_ns());
+        self.count += 1;
+        write!(self.out, "{}\n{event}", if self.count == 1 { "" } else { "," })
+    }
+
+    fn write_period(
+        &mut self,
+        lane: usize,
+        period: &Range<SimTime>,
+        [category, name]: [&str; 2],
+        args: Value,
+    ) -> io::Result<()> {
+        if period.end < self.period.start || period.start > self.period.end {
+            return Ok(());
+        }
+        let id = json!({"local": format!("{:#x}", self.count)});
+        let mut begin = json!({"ph": "b", "cat": category, "name": name, "id2": id});
+        begin["args"] = args;
+        self.write(lane, period.start, begin)?;
+        self.write(lane, period.end, json!({"ph": "e", "cat": category, "name": name, "id2": id}))
+    }
+}
+
+fn convert_to_microseconds(ns: u64) -> Value {
+    (ns as f64 / 1e3).into()
+}
+
+pub(super) fn write_trace(
+    recording: &Recording,
+    operations: &Operations,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    write!(out, r#"{{"displayTimeUnit":"ns","traceEvents":["#)?;
+    let mut events = TraceEventWriter { out, period: &recording.period, count: 0 };
+    let fault_lane = recording.lane_names.len();
+    for (lane, name) in recording.lane_names.iter().map(String::as_str).chain(["faults"]).enumerate() {
+        let names = [("process_name", json!({"name": name})), ("thread_name", json!({"name": "events"}))];
+        for (name, args) in names.into_iter().chain([("process_sort_index", json!({"sort_index": lane}))]) {
+            events.write(lane, SimTime::ZERO, json!({"ph": "M", "name": name, "args": args}))?;
+        }
+    }
+    write_steps(recording, &mut events)?;
+    for (id, message) in recording.messages.iter().enumerate() {
+        let name = &message.kind;
+        match (message.delivery, message.origin) {
+            (Delivery::Handled { .. }, Some(_)) => {
+                events.write(
+                    message.from,
+                    message.sent,
+                    json!({"ph": "s", "cat": "message", "name": name, "id": id}),
+                )?;
+                let end = json!({"ph": "f", "bp": "e", "cat": "message", "name": name, "id": id});
+                events.write(message.to, message.ended, end)?;
+            }
+            (Delivery::Lost { why }, _) => {
+                let args = json!({"to": recording.lane_names[message.to], "why": why, "text": message.text});
+                let lost =
+                    json!({"ph": "i", "s": "t", "cat": "lost", "name": format!("lost {name}"), "args": args});
+                events.write(message.from, message.ended, lost)?;
+            }
+            _ => {}
+        }
+    }
+    for operation in &operations.list {
+        let args = json!({"key": operation.key, "outcome": operation.describe_outcome(), "origin": operation.origin});
+        let period = operation.start..operation.end.unwrap_or(SimTime::MAX);
+        events.write_period(operation.lane, &period, ["operation", &operation.label], args)?;
+    }
+    for role in &recording.roles {
+        events.write_period(role.lane, &role.period, ["role", &role.role], json!({"term": role.term}))?;
+    }
+    for fault in &recording.faults {
+        events.write_period(
+            fault_lane,
+            &fault.period,
+            ["fault", &fault.text],
+            json!({"kind": fault.kind}),
+        )?;
+    }
+    writeln!(events.out, "\n]}}")
+}
+
+fn write_steps(recording: &Recording, events: &mut TraceEventWriter) -> io::Result<()> {
+    // Slices must nest, so a slice ends before the next later step of its lane.
+    let mut next = vec![(SimTime::MAX, MAX_SLICE_NS); recording.lane_names.len()];
+    let durations = recording.steps.iter().rev().map(|step| {
+        let (time, duration) = &mut next[step.lane];
+        if step.time < *time {
+            (*time, *duration) =
+                (step.time, MAX_SLICE_NS.min((time.as_ns() - step.time.as_ns()).div_ceil(2)));
+        }
+        *duration
+    });
+    let durations: Vec<u64> = durations.collect();
+    for (index, (step, duration)) in recording.steps.iter().zip(durations.into_iter().rev()).enumerate() {
+        let name = recording.find_received_message(index).map_or(step.kind, |(_, message)| &message.kind);
+        let observed: Vec<&str> =
+            recording.list_observations(index).iter().map(|other| &*other.text).collect();
+        let args = json!({"event": step.event, "text": recording.describe_step(index), "observed": observed});
+        let duration = convert_to_microseconds(duration);
+        events.write(
+            step.lane,
+            step.time,
+            json!({"ph": "X", "cat": step.kind, "name": name, "dur": duration, "args": args}),
+        )?;
+    }
+    Ok(())
+}

@@ -1,0 +1,153 @@
+//! Finds the earlier observation that a violating observation clashes with.
+//!
+//! Monitors keep no observations, because that would slow down every run. So a rule for each shipped invariant
+//! selects the earlier observation by its fields, and by the nodes and numbers in the text of the violation.
+
+use super::debug_text::DebugText;
+use super::recording::Recording;
+
+pub(super) enum Clash {
+    /// The rule of the invariant has selected the observation.
+    Exact(usize),
+    /// The invariant has no rule, or its rule selects nothing. The observation resembles the violating one.
+    Similar(usize),
+}
+
+#[derive(Clone, Copy)]
+struct Reported<'a> {
+    node: &'a str,
+    text: DebugText<'a>,
+}
+
+impl<'a> Reported<'a> {
+    fn is(self, names: &[&str]) -> bool {
+        names.contains(&self.text.name())
+    }
+
+    /// The slots of Paxos are the indices of a log.
+    fn field(self, name: &str) -> Option<&'a str> {
+        self.text.find_field(name).or_else(|| self.text.find_field("slot").filter(|_| name == "index"))
+    }
+}
+
+/// `later` is the index of the violating observation, and `detail` is the text of the violation.
+pub(super) fn find_clashing_observation(
+    recording: &Recording,
+    invariant: &str,
+    detail: &str,
+    later: usize,
+) -> Option<Clash> {
+    let report = |index: usize| {
+        let observation = &recording.observations[index];
+        Reported {
+            node: &recording.lane_names[recording.find_observer(observation)],
+            text: DebugText(&observation.text),
+        }
+    };
+    let find_role = |index: usize| {
+        let lane = recording.find_observer(&recording.observations[index]);
+        recording.role_starts.partition_point(|start| start.index() <= lane)
+    };
+    let words: Vec<&str> = DebugText(detail).list_words().collect();
+    let (violating, earlier) =
+        (report(later), (0..later).filter(|&index| find_role(index) == find_role(later)));
+    // The in-sync set is an observation of a supervisor, and the commit is one of a replica.
+    let candidates = (0..later)
+        .filter(|&index| invariant == "in-sync-completeness" || find_role(index) == find_role(later));
+    let mut matching = candidates.filter(|&index| clashes(invariant, &words, report(index), violating));
+    // After a restart, a node repeats its observations. The first one has the cause.
+    let exact = if is_about_latest_state(invariant, &words, violating) {
+        matching.next_back()
+    } else {
+        matching.next()
+    };
+    exact.map(Clash::Exact).or_else(|| {
+        let scored = earlier.map(|index| (measure_similarity(&words, report(index), violating), index));
+        scored.filter(|(score, _)| *score > 0).max().map(|(_, index)| Clash::Similar(index))
+    })
+}
+
+fn is_about_latest_state(invariant: &str, words: &[&str], later: Reported) -> bool {
+    match invariant {
+        "leader-append-only" | "one-configuration" | "chosen-by-quorum" | "patient-failover" => true,
+        "leader-completeness" | "in-sync-completeness" => later.is(&["Committed"]),
+        "state-machine-safety" => words.contains(&"right"),
+        _ => false,
+    }
+}
+
+fn clashes(invariant: &str, words: &[&str], earlier: Reported, later: Reported) -> bool {
+    let same = |name| earlier.field(name) == later.field(name);
+    let mentioned = |name| words.windows(2).rfind(|pair| pair[0] == name).map(|pair| pair[1]);
+    let is_mentioned = |name| earlier.field(name).is_some() && earlier.field(name) == mentioned(name);
+    let number = |text: Option<&str>| text?.parse::<u64>().ok();
+    let commits_mentioned_index =
+        || earlier.is(&["Committed"]) && number(earlier.field("index")) >= number(mentioned("index"));
+    let is_election = || earlier.is(&["Role"]) && earlier.field("role") == Some("Leader");
+    let is_same_node = earlier.node == later.node;
+    let is_other_node = || !is_same_node && words.contains(&earlier.node);
+    match invariant {
+        "election-safety" => is_election() && same("term") && !is_same_node,
+        "log-matching" => {
+            earlier.is(&["Appended"]) && same("index") && same("term") && words.contains(&earlier.node)
+        }
+        "leader-completeness" if later.is(&["Committed"]) => is_election() && is_other_node(),
+        "leader-completeness" | "commit-durability" => commits_mentioned_index() && is_mentioned("term"),
+        "state-machine-safety" if words.contains(&"right") => {
+            is_same_node && earlier.is(&["Applied", "Restored", "Recovered"])
+        }
+        "state-machine-safety" | "replica-equality" => {
+            earlier.is(&["Applied", "Restored"])
+                && same("index")
+                && words.contains(&earlier.node)
+                && !(same("state") && same("digest") && same("value"))
+        }
+        "leader-append-only" => is_same_node && is_election(),
+        "one-configuration" => is_same_node && earlier.is(&["Configured"]),
+        "acceptor-monotonicity" => {
+            let covers_slot =
+                same("slot") || [earlier, later].iter().any(|one| one.field("slot") == Some("0"));
+            is_same_node && earlier.is(&["Promised", "Accepted"]) && is_mentioned("ballot") && covers_slot
+        }
+        "one-value-per-ballot" => {
+            earlier.is(&["Accepted"]) && same("slot") && same("ballot") && !same("value")
+        }
+        "chosen-survives" => {
+            let name = if later.is(&["Chosen"]) { "Accepted" } else { "Chosen" };
+            earlier.is(&[name]) && same("slot") && is_mentioned("ballot") && !same("value")
+        }
+        "chosen-by-quorum" => {
+            earlier.is(&["Accepted"]) && same("slot") && Some(earlier.node) == mentioned("by")
+        }
+        "one-value-per-slot" => earlier.is(&["Chosen", "Learned"]) && same("slot") && !same("value"),
+        "one-value-per-tag" => earlier.is(&["Holds"]) && same("key") && same("tag") && !same("value"),
+        "one-tag-per-write" => earlier.is(&["Tagged"]) && same("write") && !same("tag"),
+        "register-monotonicity" => {
+            is_same_node && earlier.is(&["Holds"]) && is_mentioned("key") && is_mentioned("tag")
+        }
+        "answered-held-by-quorum" => earlier.is(&["Holds"]) && same("key") && same("tag"),
+        "in-sync-completeness" if later.is(&["Committed"]) => {
+            earlier.is(&["Assigned"]) && is_mentioned("revision")
+        }
+        "in-sync-completeness" => commits_mentioned_index(),
+        "patient-failover" => {
+            is_same_node && (earlier.is(&["Supervises"]) || earlier.is(&["Heard"]) && same("node"))
+        }
+        _ => false,
+    }
+}
+
+/// Counts the words that `earlier` shares with the violating observation, and the numbers that it shares with
+/// the violation. A node that the violation names counts, too.
+fn measure_similarity(words: &[&str], earlier: Reported, later: Reported) -> usize {
+    let pairs = earlier.text.list_words().zip(later.text.list_words());
+    let shared =
+        if earlier.text.name() == later.text.name() { pairs.filter(|(a, b)| a == b).count() } else { 0 };
+    let is_named = |word: &&str| word.starts_with(|c: char| c.is_ascii_digit()) && words.contains(word);
+    let score = shared + earlier.text.list_words().filter(is_named).count();
+    if score == 0 {
+        0
+    } else {
+        2 * score + usize::from(earlier.node != later.node && words.contains(&earlier.node))
+    }
+}

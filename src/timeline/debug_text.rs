@@ -1,0 +1,93 @@
+//! Reads and shortens the `Debug` output of messages and observations, which every protocol has.
+
+const MAX_CHARACTERS: usize = 600;
+/// Numbers with this many digits are almost always hashes.
+const MIN_HASH_DIGITS: usize = 17;
+const KEPT_HASH_DIGITS: usize = 6;
+
+#[derive(Clone, Copy)]
+pub(super) struct DebugText<'a>(pub(super) &'a str);
+
+impl<'a> DebugText<'a> {
+    /// Skips the wrappers of roles and logs, so the name of `Log(Applied { … })` is `Applied`.
+    pub(super) fn name(self) -> &'a str {
+        let inner = ["First(", "Second(", "Log("].iter().find_map(|wrapper| self.0.strip_prefix(wrapper));
+        match inner.filter(|inner| inner.starts_with(char::is_uppercase)) {
+            Some(inner) => DebugText(inner).name(),
+            None if self.0.starts_with(char::is_alphabetic) => {
+                self.0.split(is_separator).next().unwrap_or_default()
+            }
+            None => "",
+        }
+    }
+
+    pub(super) fn find_field(self, name: &str) -> Option<&'a str> {
+        let starts = self.0.match_indices(name).filter(|(at, _)| self.0[..*at].ends_with(' '));
+        let mut values = starts.filter_map(|(at, _)| self.0[at + name.len()..].strip_prefix(": "));
+        values.next()?.split([',', ' ']).next()
+    }
+
+    pub(super) fn list_words(self) -> impl Iterator<Item = &'a str> {
+        self.0.split(is_separator).filter(|word| !word.is_empty())
+    }
+}
+
+/// Ballots such as `2.1`, tags such as `50.1'20` and shortened hashes are single words.
+fn is_separator(c: char) -> bool {
+    !c.is_alphanumeric() && !"_.'…".contains(c)
+}
+
+/// Keeps only the first digits of hashes, which are enough to compare them and to find them in the trace.
+pub(super) fn shorten_debug_text(text: &str) -> String {
+    let mut short = String::with_capacity(text.len().min(MAX_CHARACTERS));
+    let mut rest = text;
+    while let Some(start) =
+        rest.find(|c: char| c.is_ascii_digit()).filter(|_| short.len() <= 4 * MAX_CHARACTERS)
+    {
+        let digits = rest[start..].bytes().take_while(u8::is_ascii_digit).count();
+        let is_hash = digits >= MIN_HASH_DIGITS;
+        short += &rest[..start + if is_hash { KEPT_HASH_DIGITS } else { digits }];
+        short += if is_hash { "…" } else { "" };
+        rest = &rest[start + digits..];
+    }
+    truncate_text(short + rest, MAX_CHARACTERS)
+}
+
+pub(super) fn truncate_text(text: String, max_characters: usize) -> String {
+    let end = (text.len() > max_characters).then(|| text.char_indices().nth(max_characters)).flatten();
+    end.map(|(end, _)| format!("{}…", &text[..end])).unwrap_or(text)
+}
+
+/// A hand-written `Debug` or a value in a history can contain line breaks and terminal commands.
+pub(super) fn escape_control_characters(text: &str) -> String {
+    let is_special = |c: char| c.is_control() || ['\u{2028}', '\u{2029}'].contains(&c);
+    let mut escaped = String::with_capacity(text.len());
+    text.chars()
+        .for_each(|c| if is_special(c) { escaped.extend(c.escape_default()) } else { escaped.push(c) });
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_and_fields_are_found_inside_wrappers() {
+        let text = DebugText("First(Log(Applied { last_index: 7, index: 3, tag: 50.1'20 }))");
+        assert_eq!(text.name(), "Applied");
+        assert_eq!(
+            ["index", "tag", "last"].map(|name| text.find_field(name)),
+            [Some("3"), Some("50.1'20"), None]
+        );
+        assert_eq!(["Taken(5)", "Log(5)", "17"].map(|text| DebugText(text).name()), ["Taken", "Log", ""]);
+    }
+
+    #[test]
+    fn hashes_and_long_texts_are_shortened() {
+        assert_eq!(
+            shorten_debug_text("{ a: 14889767256693589562, b: 1234567890 }"),
+            "{ a: 148897…, b: 1234567890 }"
+        );
+        assert_eq!(shorten_debug_text(&"é".repeat(601)), "é".repeat(600) + "…");
+    }
+}

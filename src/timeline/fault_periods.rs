@@ -1,0 +1,160 @@
+//! Describes the faults of a run by their effects, such as the nodes that a partition has cut off.
+
+use super::recording::FaultPeriod;
+use crate::base::{NodeId, SimDuration, SimTime};
+use crate::faults::{Action, ClockChange, MessageEffect, MessageFault, TargetedMessageFault};
+use crate::run::RunDetail;
+
+const MAX_LISTED_NODES: usize = 6;
+
+#[derive(Default)]
+pub(super) struct FaultPeriodRecorder {
+    pub(super) periods: Vec<FaultPeriod>,
+    /// The indices of the periods that a later event may end.
+    active: Vec<usize>,
+    unreachable: Vec<Vec<NodeId>>,
+}
+
+impl FaultPeriodRecorder {
+    pub(super) fn record(&mut self, now: SimTime, detail: RunDetail<'_>) {
+        match detail {
+            RunDetail::Crashed { node, writes_lost } => {
+                self.end(now, |fault| fault.kind == "pause" && fault.lanes == [node.index()]);
+                let lost = match writes_lost {
+                    0 => String::new(),
+                    1 => ", which lost 1 unsynced write".to_owned(),
+                    count => format!(", which lost {count} unsynced writes"),
+                };
+                self.begin("crash", now, None, &[node], format!("crash of {node}{lost}"));
+            }
+            RunDetail::Started { node } => {
+                self.end(now, |fault| fault.kind == "crash" && fault.lanes == [node.index()]);
+            }
+            RunDetail::Paused { node, lasts } => {
+                self.begin("pause", now, Some(lasts), &[node], format!("pause of {node}"));
+            }
+            RunDetail::FaultBegan { action, targets, lasts } => self.on_fault(now, action, targets, lasts),
+            RunDetail::FaultEnded { action, targets } => {
+                let text = describe_action(action, targets);
+                self.end(now, |fault| fault.text == text);
+            }
+            RunDetail::FaultsCleared => self.end(now, |fault| !["crash", "partition"].contains(&fault.kind)),
+            RunDetail::Unreachable(unreachable) if unreachable != self.unreachable => {
+                self.end(now, |fault| fault.kind == "partition");
+                self.unreachable = unreachable.to_vec();
+                if let Some((nodes, text)) = describe_partition(unreachable) {
+                    self.begin("partition", now, None, &nodes, text);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_fault(&mut self, now: SimTime, action: &Action, targets: &[NodeId], lasts: Option<SimDuration>) {
+        use Action::*;
+        let lasts = match action {
+            // Other details report the effects of these faults.
+            Crash(_)
+            | Restart(_)
+            | Pause(_)
+            | CrashLoop { .. }
+            | RollingRestart { .. }
+            | Partition(_)
+            | Heal => return,
+            Clock { change: ClockChange::Ahead(_) | ClockChange::Back(_), .. } | Replace(_) => {
+                Some(SimDuration::ZERO)
+            }
+            Links { .. } | Clock { .. } => lasts,
+            _ => lasts.or(Some(SimDuration::ZERO)),
+        };
+        self.begin(action.kind(), now, lasts, targets, describe_action(action, targets));
+    }
+
+    fn begin(
+        &mut self,
+        kind: &'static str,
+        now: SimTime,
+        lasts: Option<SimDuration>,
+        nodes: &[NodeId],
+        text: String,
+    ) {
+        let period = now..lasts.map_or(SimTime::MAX, |lasts| now + lasts);
+        self.active.push(self.periods.len());
+        self.periods.push(FaultPeriod {
+            kind,
+            period,
+            lanes: nodes.iter().map(|node| node.index()).collect(),
+            text,
+        });
+    }
+
+    fn end(&mut self, now: SimTime, is_ending: impl Fn(&FaultPeriod) -> bool) {
+        self.active.retain(|&index| {
+            let fault = &mut self.periods[index];
+            if is_ending(fault) {
+                fault.period.end = fault.period.end.min(now);
+            }
+            fault.period.end > now
+        });
+    }
+}
+
+fn describe_action(action: &Action, targets: &[NodeId]) -> String {
+    let describe = |TargetedMessageFault { message, effect, .. }: &TargetedMessageFault| {
+        let delay = if let MessageEffect::Delay(by) = effect { format!(" by {by}") } else { String::new() };
+        format!("{action}: {}{delay}", message.as_deref().unwrap_or("any message"))
+    };
+    match action {
+        Action::TargetedMessages(fault) => describe(fault),
+        Action::Messages(fault) => describe(&MessageFault::clone(fault).into()),
+        _ if targets.is_empty() => action.to_string(),
+        _ => format!("{action} on {}", list_nodes(targets)),
+    }
+}
+
+/// Returns the nodes that reach fewer nodes than the best connected node does, or else all affected nodes.
+fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, String)> {
+    let (min, max) = (unreachable.iter().map(Vec::len).min()?, unreachable.iter().map(Vec::len).max()?);
+    let mut groups: Vec<(Vec<NodeId>, &Vec<NodeId>)> = Vec::new();
+    for (node, peers) in (0..).map(NodeId).zip(unreachable) {
+        match groups.iter_mut().find(|(_, other)| *other == peers) {
+            _ if peers.is_empty() || (peers.len() == min && min < max) => {}
+            Some((nodes, _)) => nodes.push(node),
+            None => groups.push((vec![node], peers)),
+        }
+    }
+    let describe = |(nodes, peers): &(Vec<NodeId>, &Vec<NodeId>)| {
+        let is_mutual =
+            peers.iter().all(|peer| nodes.iter().all(|node| unreachable[peer.index()].contains(node)));
+        let verb = if is_mutual { "cut off from" } else { "cannot send to" };
+        format!("{} {verb} {}", list_nodes(nodes), list_nodes(peers))
+    };
+    let parts: Vec<String> = groups.iter().take(MAX_LISTED_NODES).map(describe).collect();
+    let nodes = groups.into_iter().flat_map(|(nodes, _)| nodes).collect();
+    (max > 0).then(|| (nodes, format!("partition: {}", parts.join("; "))))
+}
+
+fn list_nodes(nodes: &[NodeId]) -> String {
+    let listed: Vec<String> = nodes.iter().take(MAX_LISTED_NODES).map(NodeId::to_string).collect();
+    match nodes.len() - listed.len() {
+        0 => listed.join(", "),
+        more => format!("{} and {more} more", listed.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partition_is_described_from_its_smaller_side() {
+        let describe = |unreachable: &[&[u32]]| {
+            let nodes = |nodes: &&[u32]| nodes.iter().copied().map(NodeId).collect();
+            describe_partition(&unreachable.iter().map(nodes).collect::<Vec<_>>()).map(|(_, text)| text)
+        };
+        assert_eq!(describe(&[&[], &[], &[]]), None);
+        assert_eq!(describe(&[&[1], &[0, 2], &[1]]).unwrap(), "partition: n1 cut off from n0, n2");
+        assert_eq!(describe(&[&[1], &[], &[]]).unwrap(), "partition: n0 cannot send to n1");
+        assert_eq!(describe(&[&[1], &[0]]).unwrap(), "partition: n0 cut off from n1; n1 cut off from n0");
+    }
+}

@@ -1,0 +1,188 @@
+//! Explains a failure in sentences, and draws a run or a history as a web page.
+//!
+//! Runs are deterministic, so a [`Timeline`] repeats a finished run to record it. Other runs pay nothing for it.
+//!
+//! ```
+//! use atropos::timeline::{PageNotes, Timeline};
+//! use atropos::{base::Seed, registry, scenario};
+//!
+//! let text = b"protocol = 'abd'\nduration = '2s'\nbugs = ['abd/tags-without-writer']";
+//! let source = scenario::Source { path: "tags.toml", name: "tags".into(), text };
+//! let scenario = scenario::read(source, &registry::specs())?;
+//! let outcome = registry::run(&scenario, Seed(1), &mut ());
+//! let timeline = Timeline::record(registry::run, &scenario, Seed(1));
+//! assert!(timeline.explain_failure(&outcome)[0].contains("one-value-per-tag"));
+//! assert!(timeline.render_page(&outcome, &PageNotes::default()).starts_with("<!doctype html>"));
+//! # Ok::<(), scenario::Diagnostics>(())
+//! ```
+
+mod causes;
+mod chrome;
+mod clash;
+mod debug_text;
+mod explanation;
+mod fault_periods;
+mod operations;
+mod page;
+mod recorder;
+mod recording;
+mod shiviz;
+
+use std::io::{self, Write};
+use std::ops::Range;
+
+use crate::base::{Seed, SimTime};
+use crate::check::{CheckInput, LevelViolation, Report, Verdict};
+use crate::history::{History, OutcomeCounts};
+use crate::run::{LIVENESS, Outcome, Watcher, catch_panic};
+use crate::scenario::Scenario;
+use explanation::Explanation;
+use operations::Operations;
+use page::Heading;
+use recorder::{RunRecorder, Window};
+use recording::Recording;
+
+/// A timeline contains at most this number of consecutive events of a run.
+pub const MAX_EVENTS: u64 = 500_000;
+
+/// The events, messages, faults and operations of one run.
+pub struct Timeline {
+    recording: Recording,
+    operations: Operations,
+    description: Option<String>,
+}
+
+/// Additional content for the side panel of a page.
+#[derive(Clone, Debug, Default)]
+pub struct PageNotes {
+    /// Each section has a title and sentences.
+    pub sections: Vec<(String, Vec<String>)>,
+    /// The share of runs that fail, from 0 to 1, if all random choices after the time are drawn again.
+    pub failure_share: Vec<(SimTime, f64)>,
+}
+
+impl Timeline {
+    /// Runs `scenario` to find its failure, and again to record it.
+    pub fn record(
+        runner: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+        scenario: &Scenario,
+        seed: Seed,
+    ) -> Self {
+        let outcome = catch_panic(|| runner(scenario, seed, &mut ()));
+        let outcome = outcome.unwrap_or_else(|_| Outcome { seed, ..Outcome::default() });
+        Timeline::record_again(runner, scenario, &outcome, &|| true)
+    }
+
+    /// Records the run that had `outcome`. Of a long run, the timeline contains the events around the failure, or
+    /// else the first events. If `may_continue` returns false, the recording ends.
+    pub fn record_again(
+        runner: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+        scenario: &Scenario,
+        outcome: &Outcome,
+        may_continue: &dyn Fn() -> bool,
+    ) -> Self {
+        let record = |window| RunRecorder::record(&runner, scenario, outcome, window, may_continue);
+        let mut window = Window::FIRST_EVENTS;
+        let events = outcome.counters.events;
+        if let Some(violation) = outcome.violation().filter(|_| events > MAX_EVENTS) {
+            // The events are only counted, because the window begins after the last event.
+            let count = |at| record(Window { first_event: u64::MAX, period: SimTime::ZERO..at });
+            let at = violation.at.filter(|at| *at < outcome.ended && violation.name != LIVENESS);
+            let last = at.map_or(events, |at| events.min(count(at).last_event + MAX_EVENTS / 10));
+            // Events that execute nothing, such as obsolete timers, can add a few event numbers.
+            window.first_event = (last + 100).saturating_sub(MAX_EVENTS);
+        }
+        Timeline::new(record(window), scenario, outcome)
+    }
+
+    /// Records the first events in `period` of the run that had `outcome`.
+    pub fn record_period(
+        runner: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+        scenario: &Scenario,
+        outcome: &Outcome,
+        period: Range<SimTime>,
+        may_continue: &dyn Fn() -> bool,
+    ) -> Self {
+        let window = Window { first_event: 0, period };
+        Timeline::new(
+            RunRecorder::record(&runner, scenario, outcome, window, may_continue),
+            scenario,
+            outcome,
+        )
+    }
+
+    fn new(mut recording: Recording, scenario: &Scenario, outcome: &Outcome) -> Self {
+        let operations = Operations::from_run(&mut recording, scenario, outcome);
+        Timeline { recording, operations, description: scenario.description.clone() }
+    }
+
+    /// Returns the time of the last recorded event if [`MAX_EVENTS`] has ended the recording.
+    pub fn find_truncation_time(&self) -> Option<SimTime> {
+        self.recording.is_truncated.then_some(self.recording.period.end)
+    }
+
+    /// Explains the first violated check. Each line is a sentence, and details are indented by two or four spaces.
+    /// The list is empty unless the run is invalid.
+    pub fn explain_failure(&self, outcome: &Outcome) -> Vec<String> {
+        Explanation::of_run(&self.recording, &self.operations, outcome).format_lines()
+    }
+
+    /// Returns the content of `timeline.html`.
+    pub fn render_page(&self, outcome: &Outcome, notes: &PageNotes) -> String {
+        let mut facts = vec![
+            outcome.protocol.clone(),
+            format!("seed {}", outcome.forked_seed()),
+            format!("{} events in {}", outcome.counters.events, outcome.ended.since(SimTime::ZERO)),
+            describe_operation_counts(outcome.operations),
+        ];
+        let Range { start, end } = self.recording.period;
+        if self.recording.is_truncated || start > SimTime::ZERO {
+            let [start, end] = [start, end].map(explanation::format_time);
+            facts.push(format!("the page is limited to {MAX_EVENTS} events, from {start} to {end}"));
+        }
+        let description = self.description.as_deref();
+        let heading = Heading { title: &outcome.scenario, verdict: outcome.verdict, description, facts };
+        let explanation = Explanation::of_run(&self.recording, &self.operations, outcome);
+        page::render_page(&heading, &self.recording, &self.operations, &explanation, notes)
+    }
+
+    /// Writes the Trace Event Format of Chrome, which Perfetto opens.
+    pub fn write_chrome_trace(&self, out: &mut dyn Write) -> io::Result<()> {
+        chrome::write_trace(&self.recording, &self.operations, out)
+    }
+
+    /// Writes a log with vector clocks, which ShiViz opens.
+    pub fn write_shiviz_log(&self, out: &mut dyn Write) -> io::Result<()> {
+        shiviz::write_log(&self.recording, &self.operations, out)
+    }
+}
+
+/// The results of `atropos check`.
+pub(crate) struct CheckedHistory<'a> {
+    pub(crate) file: &'a str,
+    pub(crate) model: &'a str,
+    pub(crate) history: &'a History,
+    pub(crate) case: &'a CheckInput,
+    pub(crate) verdict: Verdict,
+    /// The result of the check of linearizability, if that is the reported check.
+    pub(crate) report: Option<&'a Report>,
+    /// The name and the first violation of a weaker level.
+    pub(crate) violation: Option<(&'a str, &'a LevelViolation)>,
+}
+
+pub(crate) fn render_history_page(checked: &CheckedHistory) -> String {
+    let mut recording = Recording::default();
+    let operations = Operations::from_history(&mut recording, checked);
+    let mut facts = vec![checked.model.to_owned(), describe_operation_counts(checked.case.counts)];
+    if recording.is_truncated {
+        facts.push(format!("the page is limited to {} operations", operations.list.len()));
+    }
+    let heading = Heading { title: checked.file, verdict: checked.verdict, description: None, facts };
+    let explanation = Explanation::of_history(&recording, &operations);
+    page::render_page(&heading, &recording, &operations, &explanation, &PageNotes::default())
+}
+
+fn describe_operation_counts(counts @ OutcomeCounts { ok, fail, info }: OutcomeCounts) -> String {
+    let noun = if counts.total() == 1 { "operation" } else { "operations" };
+    format!("{} {noun} ({ok} ok, {fail} fail, {info} info)", counts.total())
+}

@@ -1,0 +1,286 @@
+//! Places the operations of a history in lanes, and finds their linearization points and contradictions.
+
+use std::collections::BTreeMap;
+
+use super::CheckedHistory;
+use super::recording::Recording;
+use crate::base::{ClientId, SimTime};
+use crate::check::{
+    CheckInput, ConsistencyPromise, Durability, Level, LevelViolation, Report, SelectedModel,
+    WeakLevelChecker,
+};
+use crate::history::{Completion, History, HistoryOperation, Value, shorten_text};
+use crate::run::{LINEARIZABILITY, Outcome};
+use crate::scenario::Scenario;
+
+/// The page of a history file has at most this number of operations, and those that contradict each other.
+const MAX_OPERATIONS: usize = 200_000;
+/// Jepsen starts a new process after each timeout. If there are more processes, they share lanes.
+const MAX_PROCESS_LANES: usize = 16;
+
+#[derive(Default)]
+pub(super) struct Operations {
+    /// In the order of the calls.
+    pub(super) list: Vec<PlacedOperation>,
+    pub(super) violation: Option<HistoryViolation>,
+}
+
+pub(super) struct PlacedOperation {
+    /// The index among all operations of the history.
+    pub(super) source: usize,
+    pub(super) lane: usize,
+    pub(super) start: SimTime,
+    /// `None` if the operation is open at the end of the history.
+    pub(super) end: Option<SimTime>,
+    /// The time at which the operation takes effect in one legal order.
+    pub(super) point: Option<SimTime>,
+    pub(super) outcome: Completion,
+    /// For example, `read → 5`.
+    pub(super) label: String,
+    pub(super) key: Option<String>,
+    /// For example, `process 3, line 18`.
+    pub(super) origin: String,
+    pub(super) call_step: Option<usize>,
+    pub(super) return_step: Option<usize>,
+}
+
+pub(super) struct HistoryViolation {
+    pub(super) check: String,
+    /// Indices among all operations of the history, in the order of the calls.
+    pub(super) sources: Vec<usize>,
+    pub(super) impossible: usize,
+    /// `None` for weaker levels than linearizability.
+    pub(super) is_minimal: Option<bool>,
+    pub(super) reason: Option<String>,
+}
+
+impl Operations {
+    pub(super) fn from_run(recording: &mut Recording, scenario: &Scenario, outcome: &Outcome) -> Self {
+        let (history, Some(model)) = (&outcome.history, &recording.model) else {
+            return Operations::default();
+        };
+        let Ok(case) = history.operations().and_then(|all| model.case(history, all)) else {
+            return Operations::default();
+        };
+        let violation = find_violation_of_run(scenario, outcome, model, &case);
+        let time = |event: usize| history.events[event].time.unwrap_or_default();
+        let step = |event: usize| Some((*recording.history_steps.get(event)?)? as usize);
+        let (period, mut list) = (&recording.period, Vec::new());
+        for (source, operation) in case.operations().iter().enumerate() {
+            let is_in_period = time(operation.invoked) <= period.end
+                && operation.returned.is_none_or(|end| time(end) >= period.start);
+            if is_in_period || violation.as_ref().is_some_and(|violation| violation.includes(source)) {
+                let (call_step, return_step) = (step(operation.invoked), operation.returned.and_then(step));
+                // The shipped clients number their processes in this way.
+                let usual = recording.nodes
+                    + (operation.process % u64::from(scenario.clients.clients.max(1))) as usize;
+                let lane = call_step.or(return_step).map_or(usual, |step| recording.steps[step].lane);
+                list.push(PlacedOperation {
+                    lane,
+                    call_step,
+                    return_step,
+                    ..place(history, source, operation, &time)
+                });
+            }
+        }
+        let lanes = list.iter().map(|operation| operation.lane + 1).max().unwrap_or(0);
+        let missing = recording.lane_names.len() - recording.nodes..lanes.saturating_sub(recording.nodes);
+        recording.lane_names.extend(missing.map(|client| ClientId(client as u32).to_string()));
+        let mut operations = Operations { list, violation };
+        if outcome.checks.iter().any(|check| check.name == LINEARIZABILITY) {
+            operations.add_linearization_points(&case, &time);
+        }
+        operations
+    }
+
+    pub(super) fn from_history(recording: &mut Recording, checked: &CheckedHistory) -> Self {
+        let CheckedHistory { history, case, report, .. } = *checked;
+        let weaker =
+            checked.violation.and_then(|(check, example)| HistoryViolation::from_example(check, example));
+        let violation = weaker.or_else(|| HistoryViolation::from_report(report?, history, case));
+        let times: Option<Vec<SimTime>> = history.events.iter().map(|event| event.time).collect();
+        let times = times.filter(|times| times.is_sorted() && times.first() < times.last());
+        recording.counts_history_events = times.is_none();
+        // A history can use the time since 1970, which the numbers of JavaScript cannot hold in nanoseconds.
+        let first = times.as_ref().map_or(0, |times| times[0].as_ns());
+        let base = if first >= 1 << 50 { first } else { 0 };
+        let time = |event: usize| {
+            SimTime::from_ns(times.as_ref().map_or(event as u64 + 1, |all| all[event].as_ns() - base))
+        };
+        let all = case.operations();
+        let last = violation.as_ref().map_or(0, |violation| violation.impossible + MAX_OPERATIONS / 10);
+        let last = last.max(MAX_OPERATIONS).min(all.len());
+        let shown = last.saturating_sub(MAX_OPERATIONS)..last;
+        recording.is_truncated = shown.len() < all.len();
+        let is_shown =
+            |source: &usize| shown.contains(source) || violation.iter().any(|found| found.includes(*source));
+        let list = (0..all.len()).filter(is_shown).map(|source| place(history, source, &all[source], &time));
+        let mut operations = Operations { list: list.collect(), violation };
+        recording.lane_names = operations.assign_lanes(history, all);
+        let start = operations.list.first().map_or(SimTime::ZERO, |first| first.start);
+        let end = operations.list.iter().map(|operation| operation.end.unwrap_or(operation.start)).max();
+        recording.period = start..end.unwrap_or(start);
+        if report.is_some() {
+            operations.add_linearization_points(case, &time);
+        }
+        operations
+    }
+
+    pub(super) fn find_by_source(&self, source: usize) -> Option<usize> {
+        self.list.binary_search_by_key(&source, |operation| operation.source).ok()
+    }
+
+    /// Returns the names of the lanes.
+    fn assign_lanes(&mut self, history: &History, all: &[HistoryOperation]) -> Vec<String> {
+        let mut periods: BTreeMap<u64, (SimTime, SimTime)> = BTreeMap::new();
+        for PlacedOperation { source, start, end, .. } in &self.list {
+            periods.entry(all[*source].process).or_insert((*start, *start)).1 = end.unwrap_or(*start);
+        }
+        let shares_lanes = periods.len() > MAX_PROCESS_LANES;
+        let mut processes: Vec<(u64, (SimTime, SimTime))> = periods.into_iter().collect();
+        if shares_lanes {
+            processes.sort_by_key(|(_, period)| *period);
+        }
+        // Each lane has its first process, the number of its processes, and the end of its last process.
+        let (mut lanes, mut lane_of_process) = (Vec::<(u64, usize, SimTime)>::new(), BTreeMap::new());
+        for (process, (start, end)) in processes {
+            let lane = lanes.iter().position(|lane| shares_lanes && lane.2 < start).unwrap_or(lanes.len());
+            if lane == lanes.len() {
+                lanes.push((process, 0, end));
+            }
+            lanes[lane] = (lanes[lane].0, lanes[lane].1 + 1, end);
+            lane_of_process.insert(process, lane);
+        }
+        self.list
+            .iter_mut()
+            .for_each(|operation| operation.lane = lane_of_process[&all[operation.source].process]);
+        let name = |&(first, count, _): &(u64, usize, SimTime)| {
+            let name =
+                history.file_positions().find_process_name(first).map_or(format!("p{first}"), shorten_text);
+            if count == 1 { name } else { format!("{name} +{}", count - 1) }
+        };
+        lanes.iter().map(name).collect()
+    }
+
+    /// Each point is as near to the middle of its operation as the order allows.
+    fn add_linearization_points(&mut self, case: &CheckInput, time: &dyn Fn(usize) -> SimTime) {
+        let all = case.operations();
+        let Some(end) = self.list.iter().filter_map(|operation| all[operation.source].returned).max() else {
+            return;
+        };
+        for order in case.find_legal_orders(end) {
+            let return_time = |operation: &HistoryOperation| {
+                operation.returned.filter(|_| operation.outcome == Completion::Ok).map_or(SimTime::MAX, time)
+            };
+            let mut deadlines: Vec<SimTime> = order.iter().map(|&source| return_time(&all[source])).collect();
+            (1..order.len())
+                .rev()
+                .for_each(|next| deadlines[next - 1] = deadlines[next - 1].min(deadlines[next]));
+            let mut previous = SimTime::ZERO;
+            for (source, deadline) in order.into_iter().zip(deadlines) {
+                let earliest = previous.max(time(all[source].invoked));
+                previous = SimTime::from_ns(earliest.as_ns().midpoint(deadline.max(earliest).as_ns()));
+                if let Some(index) = self.find_by_source(source) {
+                    self.list[index].point = Some(previous);
+                }
+            }
+        }
+    }
+}
+
+fn place(
+    history: &History,
+    source: usize,
+    operation: &HistoryOperation,
+    time: &dyn Fn(usize) -> SimTime,
+) -> PlacedOperation {
+    let HistoryOperation { process, f, key, input, output, invoked, returned, outcome } = operation;
+    let argument = if input.is_nil() { String::new() } else { format!(" {}", input.to_short_text()) };
+    let has_result = *outcome == Completion::Ok && (output != input || f.is_read() || f.name() == "propose");
+    let result = if has_result { format!(" → {}", output.to_short_text()) } else { String::new() };
+    let positions = history.file_positions();
+    PlacedOperation {
+        source,
+        lane: 0,
+        start: time(*invoked),
+        end: returned.map(time),
+        point: None,
+        outcome: *outcome,
+        label: format!("{}{argument}{result}", shorten_text(f)),
+        key: key.as_ref().map(Value::to_short_text),
+        origin: format!(
+            "{}, {}",
+            positions.describe_process(*process),
+            positions.locate_event(returned.unwrap_or(*invoked))
+        ),
+        call_step: None,
+        return_step: None,
+    }
+}
+
+fn find_violation_of_run(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    model: &SelectedModel,
+    case: &CheckInput,
+) -> Option<HistoryViolation> {
+    let check = outcome.violation()?;
+    let promise = scenario.promises.iter().find(|promise| promise.find_check_name() == check.name)?;
+    let examples = match (*promise, &model.specification) {
+        (ConsistencyPromise::Level(Level::Linearizable), _) => {
+            if let Some(found) = HistoryViolation::from_report(&outcome.report, &outcome.history, case) {
+                return Some(found);
+            }
+            Vec::new()
+        }
+        (ConsistencyPromise::Level(level), Ok(model)) => {
+            WeakLevelChecker::new(case, model).check_level(level).examples
+        }
+        (ConsistencyPromise::Durability, Ok(model)) => {
+            Durability::measure_durability(case, model).ok()?.examples
+        }
+        _ => Vec::new(),
+    };
+    let example = examples.into_iter().next().or_else(|| {
+        let returns_at_violation = |operation: &HistoryOperation| {
+            let time = operation.returned.and_then(|event| outcome.history.events[event].time);
+            operation.outcome == Completion::Ok && time == check.at
+        };
+        let operations = vec![case.operations().iter().position(returns_at_violation)?];
+        Some(LevelViolation { story: check.detail.clone()?, operations })
+    })?;
+    HistoryViolation::from_example(check.name, &example)
+}
+
+impl PlacedOperation {
+    pub(super) fn describe_outcome(&self) -> &'static str {
+        match self.outcome {
+            Completion::Ok => "ok",
+            Completion::Fail => "fail",
+            Completion::Info => "info",
+        }
+    }
+}
+
+impl HistoryViolation {
+    fn from_report(report: &Report, history: &History, case: &CheckInput) -> Option<Self> {
+        let returned = Some(report.first_impossible.as_ref()?.index);
+        let impossible = case.operations().iter().position(|operation| operation.returned == returned)?;
+        let found = case.find_contradiction(history, impossible);
+        let reason = report.explanation.as_ref().and_then(|explanation| explanation.reason.clone());
+        let (check, is_minimal) = (LINEARIZABILITY.to_owned(), Some(found.is_minimal));
+        Some(HistoryViolation { check, sources: found.operations, impossible, is_minimal, reason })
+    }
+
+    fn from_example(check: &str, example: &LevelViolation) -> Option<Self> {
+        let (impossible, mut sources) = (*example.operations.last()?, example.operations.clone());
+        sources.sort_unstable();
+        sources.dedup();
+        let reason = Some(example.story.clone());
+        Some(HistoryViolation { check: check.to_owned(), sources, impossible, is_minimal: None, reason })
+    }
+
+    fn includes(&self, source: usize) -> bool {
+        self.sources.binary_search(&source).is_ok()
+    }
+}

@@ -1,0 +1,226 @@
+//! Writes `timeline.html`, one file with the styles, the scripts and the data of a timeline.
+//!
+//! The page loads the positions of all events at once, and the texts only for the visible part. Texts of users
+//! appear only inside JSON, and the scripts never parse them as markup.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::PageNotes;
+use super::explanation::{Explanation, Sentence, Subject};
+use super::operations::Operations;
+use super::recording::{Cause, Delivery, Recording};
+use crate::base::SimTime;
+use crate::check::Verdict;
+
+/// The scripts share one scope, and each script uses only earlier ones.
+const SCRIPTS: [&str; 6] = [
+    include_str!("data.js"),
+    include_str!("view.js"),
+    include_str!("drawing.js"),
+    include_str!("panel.js"),
+    include_str!("search.js"),
+    include_str!("controls.js"),
+];
+
+const TEXTS_PER_BLOCK: usize = 4_096;
+/// Higher levels take several times as long, and save about a tenth of the bytes.
+const COMPRESSION_LEVEL: u8 = 2;
+
+pub(super) struct Heading<'a> {
+    pub(super) title: &'a str,
+    pub(super) verdict: Verdict,
+    pub(super) description: Option<&'a str>,
+    pub(super) facts: Vec<String>,
+}
+
+pub(super) fn render_page(
+    heading: &Heading,
+    recording: &Recording,
+    operations: &Operations,
+    explanation: &Explanation,
+    notes: &PageNotes,
+) -> String {
+    let summary = create_summary(heading, recording, explanation, notes);
+    // In JSON, `<` occurs only inside strings. Without `<`, no text can end the element or begin a comment.
+    let summary = summary.to_string().replace('<', "\\u003c");
+    let mut data = format!("<script type=\"application/json\" id=\"summary\">{summary}</script>\n");
+    let mut add_block = |id: &str, json: &str| {
+        let packed =
+            encode_base64(&miniz_oxide::deflate::compress_to_vec_zlib(json.as_bytes(), COMPRESSION_LEVEL));
+        data += &format!("<script type=\"text/plain\" id=\"{id}\">{packed}</script>\n");
+    };
+    add_block("columns", &format_columns(recording, operations));
+    let mut add_texts = |name: &str, count: usize, text: &dyn Fn(usize) -> String| {
+        for (block, start) in (0..count).step_by(TEXTS_PER_BLOCK).enumerate() {
+            let texts: Value = (start..count.min(start + TEXTS_PER_BLOCK)).map(text).collect();
+            add_block(&format!("{name}-{block}"), &texts.to_string());
+        }
+    };
+    add_texts("message", recording.messages.len(), &|index| recording.messages[index].text.clone());
+    add_texts("step", recording.steps.len(), &|index| {
+        let observed = recording.list_observations(index).iter().map(|observation| &*observation.text);
+        [&*recording.steps[index].text].into_iter().chain(observed).collect::<Vec<_>>().join("\n")
+    });
+    add_texts("operation", operations.list.len(), &|index| operations.list[index].origin.clone());
+    let page = include_str!("page.html").replace("/* styles */", include_str!("page.css"));
+    let (start, end) = page.split_once("<!-- data and scripts -->").expect("page.html has the placeholder");
+    format!("{start}{data}<script>\n\"use strict\";\n{}</script>{end}", SCRIPTS.join("\n"))
+}
+
+fn create_summary(
+    heading: &Heading,
+    recording: &Recording,
+    explanation: &Explanation,
+    notes: &PageNotes,
+) -> Value {
+    let sentence = |Sentence { depth, number, text, subject }: &Sentence| {
+        let subject = subject.map(|subject| match subject {
+            Subject::Operation(index) => json!({"type": "operation", "index": index}),
+            Subject::Message(index) => json!({"type": "message", "index": index}),
+            Subject::Step(index) => json!({"type": "step", "index": index}),
+            Subject::Fault(index) => json!({"type": "fault", "index": index}),
+        });
+        json!({"depth": depth, "number": number, "text": text, "subject": subject})
+    };
+    let shares = notes.failure_share.iter().filter(|(_, share)| share.is_finite());
+    json!({
+        "title": heading.title,
+        "verdict": heading.verdict.name(),
+        "description": heading.description,
+        "facts": heading.facts,
+        "lanes": recording.lane_names,
+        "nodes": recording.nodes,
+        "start": recording.period.start.as_ns(),
+        "end": recording.period.end.as_ns(),
+        "countsEvents": recording.counts_history_events,
+        "textsPerBlock": TEXTS_PER_BLOCK,
+        "failedAt": explanation.failed_at.map(SimTime::as_ns),
+        "sentences": explanation.sentences.iter().map(sentence).collect::<Value>(),
+        "contradicting": explanation.contradicting,
+        "causes": explanation.messages,
+        "keyTimes": explanation.times.iter().map(|time| time.as_ns()).collect::<Value>(),
+        "sections": notes.sections,
+        "failureShare": shares.map(|(at, share)| (at.as_ns(), share.clamp(0.0, 1.0))).collect::<Vec<_>>(),
+    })
+}
+
+/// Formats a table as one list of integers for each column. `names` stores each short text once.
+#[derive(Default)]
+struct ColumnWriter<'a> {
+    json: String,
+    names: BTreeMap<&'a str, usize>,
+}
+
+impl<'a> ColumnWriter<'a> {
+    /// -1 stands for `None`.
+    fn add<T>(&mut self, name: &str, rows: &'a [T], mut cell: impl FnMut(usize, &'a T) -> Option<u64>) {
+        let cells: Vec<i64> =
+            rows.iter().enumerate().map(|(index, row)| cell(index, row).map_or(-1, |n| n as i64)).collect();
+        self.json += &format!("\"{name}\":{},", serde_json::to_string(&cells).expect("integers are JSON"));
+    }
+
+    /// Differences are shorter than times.
+    fn add_sorted<T>(&mut self, name: &str, rows: &'a [T], cell: impl Fn(&T) -> u64) {
+        let mut previous = 0;
+        self.add(name, rows, |_, row| {
+            let value = cell(row).max(previous);
+            Some(value - std::mem::replace(&mut previous, value))
+        });
+    }
+
+    fn add_names<T>(&mut self, name: &str, rows: &'a [T], cell: impl Fn(&'a T) -> Option<&'a str>) {
+        let mut names = std::mem::take(&mut self.names);
+        self.add(name, rows, |_, row| {
+            let next = names.len();
+            Some(*names.entry(cell(row)?).or_insert(next) as u64)
+        });
+        self.names = names;
+    }
+}
+
+/// `data.js` describes the columns.
+fn format_columns(recording: &Recording, operations: &Operations) -> String {
+    let Recording { steps, messages, roles, faults, period, .. } = recording;
+    let (mut columns, list) = (ColumnWriter::default(), &operations.list[..]);
+    let number = |index: usize| Some(index as u64);
+    columns.add_sorted("stepTime", steps, |step| step.time.as_ns());
+    columns.add_sorted("stepEvent", steps, |step| step.event);
+    columns.add("stepLane", steps, |_, step| number(step.lane));
+    columns.add_names("stepKind", steps, |step| Some(step.kind));
+    columns.add("stepObservations", steps, |index, _| number(recording.list_observations(index).len()));
+    columns.add("stepsSinceWrite", steps, |index, step| match step.cause {
+        Cause::Write(write) => number(index - write),
+        _ => None,
+    });
+    columns.add_sorted("messageSent", messages, |message| message.sent.as_ns());
+    columns.add("messageFrom", messages, |_, message| number(message.from));
+    columns.add("messageTo", messages, |_, message| number(message.to));
+    columns.add_names("messageKind", messages, |message| Some(&message.kind));
+    columns
+        .add_sorted("messageRelease", messages, |message| message.origin.map_or(0, |o| o.released_in as u64));
+    columns.add("messageHeldSteps", messages, |_, message| {
+        message.origin.map(|o| (o.released_in - o.created_in) as u64)
+    });
+    let mut release = 0;
+    columns.add("messageSteps", messages, |_, message| {
+        release = message.origin.map_or(release, |origin| origin.released_in);
+        if let Delivery::Handled { step } = message.delivery { number(step - release) } else { None }
+    });
+    columns.add("messageUnhandledFor", messages, |_, message| {
+        let is_handled = matches!(message.delivery, Delivery::Handled { .. });
+        (!is_handled).then(|| message.ended.since(message.sent).as_ns())
+    });
+    columns.add_names("messageLoss", messages, |message| {
+        if let Delivery::Lost { why } = message.delivery { Some(why) } else { None }
+    });
+    columns.add_sorted("operationStart", list, |operation| operation.start.as_ns());
+    columns.add("operationLasts", list, |_, operation| Some(operation.end?.since(operation.start).as_ns()));
+    columns.add("operationPointAfter", list, |_, operation| {
+        Some(operation.point?.since(operation.start).as_ns())
+    });
+    columns.add("operationLane", list, |_, operation| number(operation.lane));
+    columns.add("operationReturn", list, |_, operation| number(operation.return_step?));
+    columns.add_names("operationOutcome", list, |operation| Some(operation.describe_outcome()));
+    columns.add_names("operationLabel", list, |operation| Some(&operation.label));
+    columns.add_names("operationKey", list, |operation| operation.key.as_deref());
+    let mut names = vec![""; columns.names.len()];
+    columns.names.iter().for_each(|(name, &index)| names[index] = name);
+    let end = |time: SimTime| (time <= period.end).then_some(time.as_ns());
+    let roles = roles.iter().filter(|role| role.period.end >= period.start).map(|role| {
+        let (start, end) = (role.period.start.as_ns(), end(role.period.end));
+        json!({"lane": role.lane, "start": start, "end": end, "role": role.role, "term": role.term})
+    });
+    let faults = faults.iter().map(|fault| {
+        let (start, end) = (fault.period.start.as_ns(), end(fault.period.end));
+        json!({"kind": fault.kind, "lanes": fault.lanes, "start": start, "end": end, "text": fault.text})
+    });
+    let (names, roles, faults) = (Value::from(names), roles.collect::<Value>(), faults.collect::<Value>());
+    format!(r#"{{{}"names":{names},"roles":{roles},"faults":{faults}}}"#, columns.json)
+}
+
+/// RFC 4648, section 4.
+fn encode_base64(bytes: &[u8]) -> String {
+    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
+    for group in bytes.chunks(3) {
+        let bits =
+            group.iter().zip([16, 8, 0]).fold(0, |bits, (&byte, shift)| bits | usize::from(byte) << shift);
+        let letter =
+            |place: usize| if place > group.len() { b'=' } else { ALPHABET[bits >> (18 - 6 * place) & 63] };
+        text.extend((0..4).map(letter).map(char::from));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn base64_matches_the_examples_of_its_rfc() {
+        let encoded = ["", "f", "fo", "foo", "foobar"].map(|text| encode_base64(text.as_bytes()));
+        assert_eq!(encoded, ["", "Zg==", "Zm8=", "Zm9v", "Zm9vYmFy"]);
+    }
+}

@@ -1,0 +1,329 @@
+//! Records a window of a run, and connects each received message to the step that sent it.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+
+use super::MAX_EVENTS;
+use super::debug_text::{DebugText, shorten_debug_text};
+use super::fault_periods::FaultPeriodRecorder;
+use super::recording::{Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step};
+use crate::base::{Address, ClientId, Digest, LinkId, NodeId, Seed, SimTime};
+use crate::run::{MessageDetail, Outcome, PANIC, RunDetail, Watcher, catch_panic};
+use crate::scenario::Scenario;
+
+/// One event can send a message to each node, or report each entry of a log. These limits bound the memory.
+const MAX_MESSAGES: usize = 4 * MAX_EVENTS as usize;
+const MAX_OBSERVATIONS: usize = 8 * MAX_EVENTS as usize;
+
+/// The recording begins when both `first_event` and `period.start` are reached.
+pub(super) struct Window {
+    pub(super) first_event: u64,
+    pub(super) period: Range<SimTime>,
+}
+
+impl Window {
+    pub(super) const FIRST_EVENTS: Window = Window { first_event: 0, period: SimTime::ZERO..SimTime::MAX };
+}
+
+pub(super) struct RunRecorder<'a> {
+    recording: Recording,
+    faults: FaultPeriodRecorder,
+    nodes: Vec<NodeRecord>,
+    /// Maps the receiver, the sender, the arrival time and the index of a message to the hash of its payload.
+    in_transit: BTreeMap<TransitKey, u64>,
+    /// Messages that were due when their receiver crashed. They are lost, unless a `clog` fault holds them.
+    due_at_crash: BTreeMap<TransitKey, u64>,
+    /// The message that the next `Lost` detail belongs to.
+    dropped: Option<usize>,
+    window: Window,
+    first_recorded_event: Option<u64>,
+    /// A run that the memory limit has ended must not continue in the recording.
+    max_event: u64,
+    now: SimTime,
+    is_stopped: bool,
+    may_continue: &'a dyn Fn() -> bool,
+}
+
+type TransitKey = (usize, usize, SimTime, usize);
+
+#[derive(Clone, Default)]
+struct NodeRecord {
+    last_step: Option<usize>,
+    writes: u64,
+    /// For each unsynced write and each output that waits for a sync, the step that created it.
+    unsynced_writes: VecDeque<Option<usize>>,
+    held_outputs: VecDeque<Option<usize>>,
+    role: Option<usize>,
+    /// `Role` observations are preferred to `Process::leads`, because they also name followers and ballots.
+    reports_roles: bool,
+    leads: Option<u64>,
+}
+
+impl<'a> RunRecorder<'a> {
+    pub(super) fn record(
+        runner: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+        scenario: &Scenario,
+        outcome: &Outcome,
+        window: Window,
+        may_continue: &'a dyn Fn() -> bool,
+    ) -> Recording {
+        let lane_names = (0..scenario.nodes).map(|node| NodeId(node).to_string()).collect();
+        let (nodes, role_starts) = (scenario.nodes as usize, scenario.role_starts.clone());
+        let has_panicked = outcome.checks.iter().any(|check| check.name == PANIC);
+        let mut recorder = RunRecorder {
+            recording: Recording { nodes, lane_names, role_starts, ..Recording::default() },
+            faults: FaultPeriodRecorder::default(),
+            nodes: vec![NodeRecord::default(); nodes],
+            in_transit: BTreeMap::new(),
+            due_at_crash: BTreeMap::new(),
+            dropped: None,
+            window,
+            first_recorded_event: None,
+            max_event: if outcome.counters.events == 0 { u64::MAX } else { outcome.counters.events + 1 },
+            now: SimTime::ZERO,
+            is_stopped: false,
+            may_continue,
+        };
+        let scenario = scenario.with_forks(&outcome.forked_seed());
+        let again = catch_panic(|| runner(&scenario, outcome.seed, &mut recorder));
+        let RunRecorder { mut recording, faults, due_at_crash, window, now, is_stopped, .. } = recorder;
+        recording.is_nondeterministic =
+            !is_stopped && !has_panicked && again.is_ok_and(|again| again.digest != outcome.digest);
+        recording.period.end = if is_stopped { now } else { now.max(outcome.ended) }.min(window.period.end);
+        recording.period.end = recording.period.end.max(recording.period.start);
+        recording.faults = faults.periods;
+        for (.., message) in due_at_crash.into_keys() {
+            let why = "the receiver crashed before it handled the message";
+            recording.messages[message].delivery = Delivery::Lost { why };
+        }
+        recording
+    }
+
+    fn is_recording(&self) -> bool {
+        self.first_recorded_event.is_some() && !self.is_stopped
+    }
+
+    fn find_lane(&mut self, place: Address) -> usize {
+        let Recording { nodes, lane_names, .. } = &mut self.recording;
+        let lane = place.index() + if place.as_node().is_some() { 0 } else { *nodes };
+        while lane_names.len() <= lane {
+            lane_names.push(ClientId((lane_names.len() - *nodes) as u32).to_string());
+        }
+        lane
+    }
+
+    fn add_step(&mut self, lane: usize, kind: &'static str, text: String, cause: Cause) -> usize {
+        let Recording { steps, last_event, .. } = &mut self.recording;
+        steps.push(Step { event: *last_event, time: self.now, lane, kind, text, cause });
+        if let Some(node) = self.nodes.get_mut(lane) {
+            node.last_step = Some(steps.len() - 1);
+        }
+        steps.len() - 1
+    }
+
+    fn find_current_step(&self) -> Option<usize> {
+        let Recording { steps, last_event, .. } = &self.recording;
+        steps.len().checked_sub(1).filter(|&last| steps[last].event == *last_event)
+    }
+
+    fn find_origin_of_output(&mut self, lane: usize) -> Origin {
+        let current = self.find_current_step().filter(|&step| self.recording.steps[step].lane == lane);
+        // The engine does not report the start of a client.
+        let released_in = current.unwrap_or_else(|| self.add_step(lane, "start", String::new(), Cause::None));
+        let is_sync = self.recording.steps[released_in].kind == "durable";
+        let held =
+            self.nodes.get_mut(lane).filter(|_| is_sync).and_then(|node| node.held_outputs.pop_front());
+        Origin { created_in: held.flatten().unwrap_or(released_in), released_in }
+    }
+
+    fn add_message(&mut self, message: MessageDetail<'_>, origin: Option<Origin>, ended: SimTime) -> usize {
+        let [from, to] = [message.link.from, message.link.to].map(|place| self.find_lane(place));
+        let text = shorten_debug_text(&(message.text)());
+        let name = Some(DebugText(&text).name()).filter(|name| message.kind == "message" && !name.is_empty());
+        let (kind, request, sent) = (name.unwrap_or(message.kind).to_owned(), message.request, self.now);
+        let messages = &mut self.recording.messages;
+        messages.push(Message {
+            from,
+            to,
+            kind,
+            text,
+            request,
+            origin,
+            sent,
+            ended,
+            delivery: Delivery::Pending,
+        });
+        messages.len() - 1
+    }
+
+    fn on_sent(&mut self, message: MessageDetail<'_>, arrival: Option<SimTime>) {
+        let from = self.find_lane(message.link.from);
+        let origin = self.find_origin_of_output(from);
+        let index = self.add_message(message, Some(origin), arrival.unwrap_or(self.now));
+        let to = self.recording.messages[index].to;
+        match arrival {
+            Some(arrival) => drop(self.in_transit.insert((to, from, arrival, index), message.payload_hash)),
+            None => self.dropped = Some(index),
+        }
+    }
+
+    /// A receiver handles the messages of a link in the order of their arrival. A lost or corrupted message has
+    /// no matching hash, and is identified by its arrival time.
+    fn take_message_in_transit(&mut self, link: LinkId, hash: Option<u64>) -> Option<usize> {
+        let [from, to] = [link.from, link.to].map(|place| self.find_lane(place));
+        let due_in = |first, last| (to, from, first, 0)..=(to, from, last, usize::MAX);
+        let find = |messages: &BTreeMap<TransitKey, u64>, last| {
+            let mut due = messages.range(due_in(SimTime::ZERO, last));
+            due.find(|(_, other)| hash.is_none_or(|hash| hash == **other)).map(|(key, _)| *key)
+        };
+        let due_now = self.in_transit.range(due_in(self.now, self.now)).next().map(|(key, _)| *key);
+        let overdue = || find(&self.in_transit, self.now).or_else(|| find(&self.due_at_crash, self.now));
+        let key = match hash {
+            // When all faults end, delayed messages arrive early.
+            Some(_) => overdue().or_else(|| find(&self.in_transit, SimTime::MAX)).or(due_now),
+            None => due_now.or_else(overdue),
+        }?;
+        self.in_transit.remove(&key).or_else(|| self.due_at_crash.remove(&key));
+        Some(key.3)
+    }
+
+    fn on_received(&mut self, message: MessageDetail<'_>) {
+        let known = self.take_message_in_transit(message.link, Some(message.payload_hash));
+        let index = known.unwrap_or_else(|| self.add_message(message, None, self.now));
+        let kind = match (message.link.from.as_node(), message.link.to.as_node()) {
+            (None, _) => "request",
+            (_, None) => "response",
+            _ => "message",
+        };
+        let step =
+            self.add_step(self.recording.messages[index].to, kind, String::new(), Cause::Message(index));
+        let message = &mut self.recording.messages[index];
+        (message.ended, message.delivery) = (self.now, Delivery::Handled { step });
+    }
+
+    fn on_lost(&mut self, link: LinkId, why: &'static str) {
+        if let Some(index) = self.dropped.take().or_else(|| self.take_message_in_transit(link, None)) {
+            let message = &mut self.recording.messages[index];
+            (message.ended, message.delivery) = (self.now, Delivery::Lost { why });
+        }
+    }
+
+    fn on_crash(&mut self, lane: usize) {
+        let to_node = self.in_transit.range((lane, 0, SimTime::ZERO, 0)..(lane + 1, 0, SimTime::ZERO, 0));
+        let due: Vec<TransitKey> = to_node.map(|(key, _)| *key).filter(|key| key.2 < self.now).collect();
+        self.due_at_crash.extend(due.iter().filter_map(|key| self.in_transit.remove_entry(key)));
+        self.nodes[lane].unsynced_writes.clear();
+        self.change_role(lane, None);
+    }
+
+    fn on_observed(&mut self, lane: usize, text: &str, violated: &[&'static str]) {
+        let (origin, text) = (self.find_origin_of_output(lane), shorten_debug_text(text));
+        let fields = DebugText(&text);
+        if let Some(role) = fields.find_field("role").filter(|_| fields.name() == "Role") {
+            let describe = |name| Some(format!("{name} {}", fields.find_field(name)?));
+            let term = ["term", "ballot", "epoch", "view"].into_iter().find_map(describe);
+            self.nodes[lane].reports_roles = true;
+            self.change_role(lane, Some((role.to_lowercase(), term.unwrap_or_default())));
+        }
+        let Recording { violations, observations, .. } = &mut self.recording;
+        for &name in violated {
+            if violations.iter().all(|(known, _)| *known != name) {
+                violations.push((name, observations.len()));
+            }
+        }
+        observations.push(Observation { origin, text });
+    }
+
+    fn change_role(&mut self, lane: usize, new: Option<(String, String)>) {
+        let roles = &mut self.recording.roles;
+        if let Some(old) = self.nodes[lane].role.map(|index| &mut roles[index]) {
+            if new.as_ref().is_some_and(|(role, term)| (role, term) == (&old.role, &old.term)) {
+                return;
+            }
+            old.period.end = self.now;
+        }
+        self.nodes[lane].role = new.is_some().then_some(roles.len());
+        roles.extend(new.map(|(role, term)| RolePeriod { lane, period: self.now..SimTime::MAX, role, term }));
+    }
+
+    fn on_node_state(&mut self, lane: usize, leads: Option<u64>, writes: u64, held_outputs: usize) {
+        let is_recording = self.is_recording();
+        let node = &mut self.nodes[lane];
+        let new_writes = writes.saturating_sub(std::mem::replace(&mut node.writes, writes));
+        if is_recording {
+            node.unsynced_writes.extend((0..new_writes).map(|_| node.last_step));
+            // A crash or a failed write discards held outputs.
+            node.held_outputs.drain(..node.held_outputs.len().saturating_sub(held_outputs));
+        }
+        node.held_outputs.resize(held_outputs, node.last_step);
+        if std::mem::replace(&mut node.leads, leads) != leads && !node.reports_roles {
+            self.change_role(lane, leads.map(|term| ("leader".to_owned(), format!("term {term}"))));
+        }
+    }
+
+    fn on_synced(&mut self, writes: u64) {
+        let Some(step) = self.recording.steps.last_mut() else { return };
+        let unsynced = &mut self.nodes[step.lane].unsynced_writes;
+        let last = unsynced.drain(..unsynced.len().min(writes as usize)).next_back();
+        step.cause = last.flatten().map_or(Cause::None, Cause::Write);
+    }
+}
+
+impl Watcher for RunRecorder<'_> {
+    fn needs_details(&self) -> bool {
+        true
+    }
+
+    fn on_detail(&mut self, event: u64, at: SimTime, detail: RunDetail<'_>) {
+        // The time of a history event comes from the client, and can be missing.
+        self.now = self.now.max(at);
+        self.recording.last_event = event;
+        self.is_stopped |= self.now >= self.window.period.end;
+        if self.is_stopped {
+            return;
+        }
+        if self.first_recorded_event.is_none()
+            && event >= self.window.first_event
+            && at >= self.window.period.start
+        {
+            (self.first_recorded_event, self.recording.period.start) = (Some(event), at);
+        }
+        self.faults.record(self.now, detail);
+        match detail {
+            RunDetail::Model(model) => self.recording.model = Some(model.clone()),
+            RunDetail::HistoryEvent => {
+                let step = self.find_current_step().map(|step| step as u32);
+                self.recording.history_steps.push(step);
+            }
+            RunDetail::NodeState { node, leads, writes, held_outputs } => {
+                self.on_node_state(node.index(), leads, writes, held_outputs);
+            }
+            RunDetail::Crashed { node, .. } => self.on_crash(node.index()),
+            _ if !self.is_recording() => {}
+            RunDetail::Sent { message, arrival } => self.on_sent(message, arrival),
+            RunDetail::Received(message) => self.on_received(message),
+            RunDetail::Lost { link, why } => self.on_lost(link, why),
+            RunDetail::Handled { place, kind, text } => {
+                let lane = self.find_lane(place);
+                self.add_step(lane, kind, shorten_debug_text(&text()), Cause::None);
+            }
+            RunDetail::Synced { writes } => self.on_synced(writes),
+            RunDetail::Observed { node, text, violated } => self.on_observed(node.index(), &text(), violated),
+            _ => {}
+        }
+    }
+
+    fn on_event(&mut self, _: Digest) -> bool {
+        let Recording { last_event, messages, observations, is_truncated, .. } = &mut self.recording;
+        *is_truncated = self.first_recorded_event.is_some_and(|first| *last_event >= first + MAX_EVENTS)
+            || messages.len() >= MAX_MESSAGES
+            || observations.len() >= MAX_OBSERVATIONS;
+        self.is_stopped |= *is_truncated || *last_event > self.max_event || !(self.may_continue)();
+        !self.is_stopped
+    }
+
+    /// The first run has already checked the history.
+    fn on_check_step(&mut self) -> bool {
+        false
+    }
+}

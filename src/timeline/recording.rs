@@ -1,0 +1,133 @@
+//! The recorded events of a run, with the cause of each event.
+//!
+//! A *lane* is the index of a node or a client. Nodes come first.
+
+use std::ops::Range;
+
+use crate::base::{NodeId, SimTime};
+use crate::check::SelectedModel;
+use crate::process::RequestId;
+
+#[derive(Default)]
+pub(super) struct Recording {
+    pub(super) nodes: usize,
+    pub(super) lane_names: Vec<String>,
+    pub(super) role_starts: Vec<NodeId>,
+    pub(super) period: Range<SimTime>,
+    /// True if the run or history has more events than the recording can hold.
+    pub(super) is_truncated: bool,
+    /// True if the history has no usable times. A time is then the number of a history event.
+    pub(super) counts_history_events: bool,
+    /// True if the recorded run had another digest than the first run.
+    pub(super) is_nondeterministic: bool,
+    pub(super) last_event: u64,
+    /// `steps`, `messages`, `observations`, `roles` and `faults` are in the order of time.
+    pub(super) steps: Vec<Step>,
+    pub(super) messages: Vec<Message>,
+    pub(super) observations: Vec<Observation>,
+    pub(super) roles: Vec<RolePeriod>,
+    pub(super) faults: Vec<FaultPeriod>,
+    /// For each violated invariant, the index of the observation that violated it.
+    pub(super) violations: Vec<(&'static str, usize)>,
+    /// For each event of the history, the step in which a client recorded it.
+    pub(super) history_steps: Vec<Option<u32>>,
+    pub(super) model: Option<SelectedModel>,
+}
+
+/// A node or client handles a message, a timer, a sync, or its own start or crash.
+pub(super) struct Step {
+    pub(super) event: u64,
+    pub(super) time: SimTime,
+    pub(super) lane: usize,
+    /// One of [`TraceLine::KINDS`](crate::run::TraceLine::KINDS).
+    pub(super) kind: &'static str,
+    /// The text is empty if the cause is a message.
+    pub(super) text: String,
+    pub(super) cause: Cause,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    None,
+    Message(usize),
+    /// A sync completed the write of this earlier step.
+    Write(usize),
+}
+
+/// A duplicate is a separate message.
+pub(super) struct Message {
+    pub(super) from: usize,
+    pub(super) to: usize,
+    pub(super) kind: String,
+    pub(super) text: String,
+    pub(super) request: Option<RequestId>,
+    /// `None` if the message was sent before the recording began.
+    pub(super) origin: Option<Origin>,
+    pub(super) sent: SimTime,
+    /// The time at which the message is handled, lost or due.
+    pub(super) ended: SimTime,
+    pub(super) delivery: Delivery,
+}
+
+/// The two steps differ if the engine held the output back until a sync.
+#[derive(Clone, Copy)]
+pub(super) struct Origin {
+    pub(super) created_in: usize,
+    pub(super) released_in: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Delivery {
+    Pending,
+    Handled { step: usize },
+    Lost { why: &'static str },
+}
+
+pub(super) struct Observation {
+    pub(super) origin: Origin,
+    pub(super) text: String,
+}
+
+pub(super) struct RolePeriod {
+    pub(super) lane: usize,
+    /// An open period ends at [`SimTime::MAX`].
+    pub(super) period: Range<SimTime>,
+    /// In lower case, such as `leader`.
+    pub(super) role: String,
+    /// For example, `term 3` or `ballot 2.1`.
+    pub(super) term: String,
+}
+
+pub(super) struct FaultPeriod {
+    /// `crash`, `pause`, `partition`, or the kind of another fault.
+    pub(super) kind: &'static str,
+    /// An open period ends at [`SimTime::MAX`].
+    pub(super) period: Range<SimTime>,
+    pub(super) lanes: Vec<usize>,
+    pub(super) text: String,
+}
+
+impl Recording {
+    pub(super) fn find_received_message(&self, step: usize) -> Option<(usize, &Message)> {
+        let Cause::Message(message) = self.steps[step].cause else { return None };
+        Some((message, &self.messages[message]))
+    }
+
+    pub(super) fn list_observations(&self, step: usize) -> &[Observation] {
+        let count_before = |step| self.observations.partition_point(|other| other.origin.released_in < step);
+        &self.observations[count_before(step)..count_before(step + 1)]
+    }
+
+    pub(super) fn find_observer(&self, observation: &Observation) -> usize {
+        self.steps[observation.origin.released_in].lane
+    }
+
+    pub(super) fn describe_step(&self, step: usize) -> String {
+        match (self.find_received_message(step), &self.steps[step]) {
+            (Some((_, message)), _) => {
+                format!("received from {}: {}", self.lane_names[message.from], message.text)
+            }
+            (None, Step { kind, text, .. }) => format!("{kind} {text}").trim_end().to_owned(),
+        }
+    }
+}
