@@ -139,7 +139,8 @@ impl FinishedRun {
         };
         let note = earlier.note.as_ref().filter(|_| results.is_some() && !session.quiet);
         let note = note.map_or(String::new(), |note| format!("\n{note}\n"));
-        let text = if session.quiet { text } else { text + &self.format_explanation(results) };
+        let explanation = self.format_explanation(results.filter(|_| !difference.keeps_results));
+        let text = if session.quiet { text } else { text + &explanation };
         let out = session.choose_output_stream();
         out.write_all(text.as_bytes())?;
         if let Some(mismatch) = &self.mismatch {

@@ -307,7 +307,7 @@ pub(super) struct ReplayDifference {
     pub(super) text: String,
     /// True if the digests differ although the settings are equal, so the program has changed.
     pub(super) is_by_program: bool,
-    keeps_results: bool,
+    pub(super) keeps_results: bool,
 }
 
 /// `event` is the first event that differs from the recorded run.

@@ -9,13 +9,17 @@ use crate::check::SelectedModel;
 use crate::engine::{Happening, World};
 use crate::faults::Action;
 use crate::process::{Client, Payload, Process, RequestId};
+use crate::scenario::Scenario;
 
 /// Texts are functions, because a watcher may keep only a part of a long run.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub enum RunDetail<'a> {
-    /// The model precedes the first event.
-    Model(&'a SelectedModel),
+    /// Precedes the first event. In swarm testing, `scenario` has the random settings of the seed.
+    Setup {
+        scenario: &'a Scenario,
+        model: &'a SelectedModel,
+    },
     /// If `arrival` is `None`, the next detail is `Lost`.
     Sent {
         message: MessageDetail<'a>,

@@ -187,7 +187,7 @@ impl<'w, M> RunObserver<'w, M> {
         let period = (last_fork, scenario.liveness.healing.map_or(SimTime::MAX, |healing| healing.at));
         let needs_details = watcher.needs_details();
         if needs_details {
-            watcher.on_detail(0, SimTime::ZERO, RunDetail::Model(model));
+            watcher.on_detail(0, SimTime::ZERO, RunDetail::Setup { scenario, model });
         }
         RunObserver {
             monitor,

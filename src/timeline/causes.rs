@@ -67,9 +67,9 @@ impl Recording {
     /// Finds another node of the same group that became leader after `lane` took its role, and before `at`.
     pub(super) fn find_newer_leader(&self, lane: usize, at: SimTime) -> Option<&RolePeriod> {
         let own = self.find_role(lane, at)?;
-        let group = |lane: usize| self.role_starts.partition_point(|start| start.index() <= lane);
+
         let is_rival = |other: &&RolePeriod| {
-            other.role == "leader" && other.lane != lane && group(other.lane) == group(lane)
+            other.role == "leader" && other.lane != lane && self.are_in_same_group([other.lane, lane])
         };
         let is_newer = |other: &&RolePeriod| {
             (own.period.start..at).contains(&other.period.start) && other.term != own.term

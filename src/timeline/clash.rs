@@ -44,16 +44,14 @@ pub(super) fn find_clashing_observation(
             text: DebugText(&observation.text),
         }
     };
-    let find_role = |index: usize| {
-        let lane = recording.find_observer(&recording.observations[index]);
-        recording.role_starts.partition_point(|start| start.index() <= lane)
+    let is_in_same_group = |&index: &usize| {
+        recording
+            .are_in_same_group([index, later].map(|at| recording.find_observer(&recording.observations[at])))
     };
-    let words: Vec<&str> = DebugText(detail).list_words().collect();
-    let (violating, earlier) =
-        (report(later), (0..later).filter(|&index| find_role(index) == find_role(later)));
+    let (words, violating): (Vec<&str>, _) = (DebugText(detail).list_words().collect(), report(later));
     // The in-sync set is an observation of a supervisor, and the commit is one of a replica.
-    let candidates = (0..later)
-        .filter(|&index| invariant == "in-sync-completeness" || find_role(index) == find_role(later));
+    let candidates =
+        (0..later).filter(|index| invariant == "in-sync-completeness" || is_in_same_group(index));
     let mut matching = candidates.filter(|&index| clashes(invariant, &words, report(index), violating));
     // After a restart, a node repeats its observations. The first one has the cause.
     let exact = if is_about_latest_state(invariant, &words, violating) {
@@ -62,7 +60,7 @@ pub(super) fn find_clashing_observation(
         matching.next()
     };
     exact.map(Clash::Exact).or_else(|| {
-        let scored = earlier.map(|index| (measure_similarity(&words, report(index), violating), index));
+        let scored = (0..later).map(|index| (measure_similarity(&words, report(index), violating), index));
         scored.filter(|(score, _)| *score > 0).max().map(|(_, index)| Clash::Similar(index))
     })
 }

@@ -50,12 +50,37 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
         short += if is_hash { "…" } else { "" };
         rest = &rest[start + digits..];
     }
-    truncate_text(short + rest, MAX_CHARACTERS)
+    fit_debug_text(short + rest, MAX_CHARACTERS)
 }
 
-pub(super) fn truncate_text(text: String, max_characters: usize) -> String {
-    let end = (text.len() > max_characters).then(|| text.char_indices().nth(max_characters)).flatten();
-    end.map(|(end, _)| format!("{}…", &text[..end])).unwrap_or(text)
+/// Omits nested values first, because the last fields of a message matter as much as the first ones.
+pub(super) fn fit_debug_text(mut text: String, max_characters: usize) -> String {
+    let find_excess =
+        |text: &str| (text.len() > max_characters).then(|| text.char_indices().nth(max_characters)).flatten();
+    if find_excess(&text).is_none() {
+        return text;
+    }
+    let outer_depth = text.split('{').next().map_or(0, |wrappers| wrappers.matches('(').count()) + 1;
+    for depth in (outer_depth..outer_depth + 5).rev() {
+        text = omit_nested_values(&text, depth);
+        if find_excess(&text).is_none() {
+            break;
+        }
+    }
+    find_excess(&text).map(|(end, _)| format!("{}…", &text[..end])).unwrap_or(text)
+}
+
+fn omit_nested_values(text: &str, max_depth: usize) -> String {
+    let (mut short, mut depth) = (String::new(), 0_usize);
+    for c in text.chars() {
+        depth = depth.saturating_sub(usize::from(")]}".contains(c)));
+        short.extend((depth <= max_depth).then_some(c));
+        if "([{".contains(c) {
+            short.extend((depth == max_depth).then_some('…'));
+            depth += 1;
+        }
+    }
+    short
 }
 
 /// A hand-written `Debug` or a value in a history can contain line breaks and terminal commands.
@@ -89,5 +114,7 @@ mod tests {
             "{ a: 148897…, b: 1234567890 }"
         );
         assert_eq!(shorten_debug_text(&"é".repeat(601)), "é".repeat(600) + "…");
+        let append = "First(Append { entries: [Entry { term: 1 }, Entry { term: 2 }], commit: 7 })";
+        assert_eq!(fit_debug_text(append.to_owned(), 50), "First(Append { entries: […], commit: 7 })");
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clash::{Clash, find_clashing_observation};
-use super::debug_text::{escape_control_characters, truncate_text};
+use super::debug_text::{escape_control_characters, fit_debug_text};
 use super::operations::{HistoryViolation, Operations, PlacedOperation};
 use super::recording::{Delivery, FaultPeriod, Message, Recording, RolePeriod, Step};
 use crate::base::{SimDuration, SimTime};
@@ -12,9 +12,9 @@ use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
 
 const MAX_OPERATIONS: usize = 6;
 const MAX_REQUESTS: usize = 3;
-const MAX_FAULTS: usize = 6;
+const MAX_FAULTS: usize = 8;
 const MAX_NODES: usize = 9;
-const MAX_QUOTED_CHARACTERS: usize = 160;
+const MAX_QUOTED_CHARACTERS: usize = 200;
 
 pub(super) struct Explanation<'a> {
     recording: &'a Recording,
@@ -63,6 +63,15 @@ impl<'a> Explanation<'a> {
             explanation.failed_at = Some(at.unwrap_or(recording.period.end));
             match violating {
                 Some(&(_, observation)) => explanation.explain_clash(check, observation),
+                None if recording.is_truncated => {
+                    explanation.add_claim(check);
+                    let end = format_time(recording.period.end);
+                    explanation.add(
+                        0,
+                        format!("The timeline reached its limit at {end}, before the failure."),
+                        None,
+                    );
+                }
                 None if check.name == PANIC => explanation.explain_panic(check),
                 None => explanation.explain_final_state(check),
             }
@@ -107,6 +116,10 @@ impl<'a> Explanation<'a> {
         self.sentences.push(Sentence { depth, number: None, text, subject });
     }
 
+    fn add_claim(&mut self, check: &CheckResult) {
+        self.add(0, format!("`{}` is violated: {}.", check.name, remove_time_prefix(check)), None);
+    }
+
     fn add_numbered(&mut self, text: String, subject: Subject) {
         let number = self.sentences.iter().filter(|sentence| sentence.number.is_some()).count() + 1;
         self.add(1, text, Some(subject));
@@ -120,7 +133,7 @@ impl<'a> Explanation<'a> {
     }
 
     fn explain_contradiction(&mut self, violation: &HistoryViolation) {
-        let HistoryViolation { check, sources, impossible, is_minimal, reason } = violation;
+        let HistoryViolation { check, sources, impossible, writer, is_minimal, reason } = violation;
         let operations = self.operations;
         let Some(last) = operations.find_by_source(*impossible) else { return };
         let all: Vec<usize> =
@@ -149,6 +162,10 @@ impl<'a> Explanation<'a> {
         let mut listed = [&others[others.len().saturating_sub(MAX_OPERATIONS - 1)..], &[last]].concat();
         listed.sort_unstable();
         listed.into_iter().for_each(|index| self.explain_operation(index, index == last));
+        if let Some(writer) = writer.and_then(|writer| operations.find_by_source(writer)) {
+            self.add(0, "This operation wrote the impossible result:".to_owned(), None);
+            self.explain_operation(writer, false);
+        }
         (self.contradicting, self.failed_at) = (all, operations.list[last].end);
     }
 
@@ -269,7 +286,10 @@ impl<'a> Explanation<'a> {
             let (node, at) = (&recording.lane_names[*lane], format_time(*time));
             let called = self.operations.find_called_in(step).filter(|_| step != last);
             let (text, subject) = match (called, recording.find_received_message(step)) {
-                (Some(operation), _) => (format!("{node} called `{}`", operation.label), Subject::Step(step)),
+                (Some(operation), _) => {
+                    let call = operation.label.split(" → ").next().unwrap_or_default();
+                    (format!("{node} called `{call}`"), Subject::Step(step))
+                }
                 (None, Some((index, message))) => {
                     let from = &recording.lane_names[message.from];
                     let sent = format_time(message.sent);
@@ -299,7 +319,7 @@ impl<'a> Explanation<'a> {
     fn explain_clash(&mut self, check: &CheckResult, violating: usize) {
         let recording = self.recording;
         let detail = remove_time_prefix(check);
-        self.add(0, format!("`{}` is violated: {detail}.", check.name), None);
+        self.add_claim(check);
         let earlier =
             find_clashing_observation(recording, check.name, detail, violating).map(|clash| match clash {
                 Clash::Exact(index) => (index, ""),
@@ -344,7 +364,7 @@ impl<'a> Explanation<'a> {
     /// Checks such as liveness and convergence fail because of missing events, so no step is the cause.
     fn explain_final_state(&mut self, check: &CheckResult) {
         let (recording, operations) = (self.recording, &self.operations.list);
-        self.add(0, format!("`{}` is violated: {}.", check.name, remove_time_prefix(check)), None);
+        self.add_claim(check);
         let mut since = recording.period.start;
         if check.name == LIVENESS {
             let is_unanswered = |index: &usize| operations[*index].outcome == Completion::Info;
@@ -382,6 +402,9 @@ impl<'a> Explanation<'a> {
             let step = observation.origin.released_in;
             let (text, time) = (quote(&observation.text), format_time(recording.steps[step].time));
             self.add(2, format!("{node} had last reported {text}, at {time}."), Some(Subject::Step(step)));
+        }
+        if recording.steps[last].kind == "crash" {
+            return;
         }
         // Maps each kind of message to the number of sent messages, and to the last one.
         let mut kinds: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
@@ -452,7 +475,7 @@ fn remove_time_prefix(check: &CheckResult) -> &str {
 }
 
 fn quote(text: &str) -> String {
-    format!("`{}`", truncate_text(text.to_owned(), MAX_QUOTED_CHARACTERS))
+    format!("`{}`", fit_debug_text(text.to_owned(), MAX_QUOTED_CHARACTERS))
 }
 
 /// Rounds down to microseconds, so that `replay --from` with this time prints the event.

@@ -9,7 +9,7 @@ const MAX_LISTED_NODES: usize = 6;
 
 #[derive(Default)]
 pub(super) struct FaultPeriodRecorder {
-    pub(super) periods: Vec<FaultPeriod>,
+    periods: Vec<FaultPeriod>,
     /// The indices of the periods that a later event may end.
     active: Vec<usize>,
     unreachable: Vec<Vec<NodeId>>,
@@ -48,6 +48,24 @@ impl FaultPeriodRecorder {
             }
             _ => {}
         }
+    }
+
+    /// If one partition replaces another, both are active for an instant. This state has no effect.
+    pub(super) fn finish(self) -> Vec<FaultPeriod> {
+        let mut periods: Vec<FaultPeriod> = Vec::new();
+        for fault in self.periods {
+            let is_partition = |fault: &FaultPeriod| fault.kind == "partition";
+            let previous =
+                is_partition(&fault).then(|| periods.iter_mut().rfind(|other| is_partition(other)));
+            match previous {
+                Some(_) if fault.period.is_empty() => {}
+                Some(Some(same)) if same.period.end == fault.period.start && same.text == fault.text => {
+                    same.period.end = fault.period.end;
+                }
+                _ => periods.push(fault),
+            }
+        }
+        periods
     }
 
     fn on_fault(&mut self, now: SimTime, action: &Action, targets: &[NodeId], lasts: Option<SimDuration>) {

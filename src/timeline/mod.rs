@@ -45,6 +45,9 @@ use recording::Recording;
 /// A timeline contains at most this number of consecutive events of a run.
 pub const MAX_EVENTS: u64 = 500_000;
 
+/// An obsolete timer before a fork or a check of the recovery gets an event number, but is not counted.
+const MAX_EMPTY_EVENTS: u64 = 1_000;
+
 /// The events, messages, faults and operations of one run.
 pub struct Timeline {
     recording: Recording,
@@ -83,14 +86,13 @@ impl Timeline {
     ) -> Self {
         let record = |window| RunRecorder::record(&runner, scenario, outcome, window, may_continue);
         let mut window = Window::FIRST_EVENTS;
-        let events = outcome.counters.events;
+        let events = outcome.counters.events + MAX_EMPTY_EVENTS;
         if let Some(violation) = outcome.violation().filter(|_| events > MAX_EVENTS) {
             // The events are only counted, because the window begins after the last event.
             let count = |at| record(Window { first_event: u64::MAX, period: SimTime::ZERO..at });
             let at = violation.at.filter(|at| *at < outcome.ended && violation.name != LIVENESS);
             let last = at.map_or(events, |at| events.min(count(at).last_event + MAX_EVENTS / 10));
-            // Events that execute nothing, such as obsolete timers, can add a few event numbers.
-            window.first_event = (last + 100).saturating_sub(MAX_EVENTS);
+            window.first_event = last.saturating_sub(MAX_EVENTS);
         }
         Timeline::new(record(window), scenario, outcome)
     }
@@ -112,7 +114,7 @@ impl Timeline {
     }
 
     fn new(mut recording: Recording, scenario: &Scenario, outcome: &Outcome) -> Self {
-        let operations = Operations::from_run(&mut recording, scenario, outcome);
+        let operations = Operations::from_run(&mut recording, outcome);
         Timeline { recording, operations, description: scenario.description.clone() }
     }
 

@@ -9,7 +9,7 @@ use crate::check::{
     CheckInput, ConsistencyPromise, Durability, Level, LevelViolation, Report, SelectedModel,
     WeakLevelChecker,
 };
-use crate::history::{Completion, History, HistoryOperation, Value, shorten_text};
+use crate::history::{Completion, Function, History, HistoryOperation, Value, shorten_text};
 use crate::run::{LINEARIZABILITY, Outcome};
 use crate::scenario::Scenario;
 
@@ -49,22 +49,30 @@ pub(super) struct HistoryViolation {
     /// Indices among all operations of the history, in the order of the calls.
     pub(super) sources: Vec<usize>,
     pub(super) impossible: usize,
+    /// The operation that wrote the impossible result, unless `sources` contains it.
+    pub(super) writer: Option<usize>,
     /// `None` for weaker levels than linearizability.
     pub(super) is_minimal: Option<bool>,
     pub(super) reason: Option<String>,
 }
 
 impl Operations {
-    pub(super) fn from_run(recording: &mut Recording, scenario: &Scenario, outcome: &Outcome) -> Self {
-        let (history, Some(model)) = (&outcome.history, &recording.model) else {
+    pub(super) fn from_run(recording: &mut Recording, outcome: &Outcome) -> Self {
+        let (history, Some((scenario, model))) = (&outcome.history, &recording.setup) else {
             return Operations::default();
         };
         let Ok(case) = history.operations().and_then(|all| model.case(history, all)) else {
             return Operations::default();
         };
         let violation = find_violation_of_run(scenario, outcome, model, &case);
-        let time = |event: usize| history.events[event].time.unwrap_or_default();
+
         let step = |event: usize| Some((*recording.history_steps.get(event)?)? as usize);
+        let time = |event: usize| {
+            history.events[event]
+                .time
+                .or_else(|| Some(recording.steps[step(event)?].time))
+                .unwrap_or_default()
+        };
         let (period, mut list) = (&recording.period, Vec::new());
         for (source, operation) in case.operations().iter().enumerate() {
             let is_in_period = time(operation.invoked) <= period.end
@@ -83,13 +91,16 @@ impl Operations {
                 });
             }
         }
-        let lanes = list.iter().map(|operation| operation.lane + 1).max().unwrap_or(0);
-        let missing = recording.lane_names.len() - recording.nodes..lanes.saturating_sub(recording.nodes);
-        recording.lane_names.extend(missing.map(|client| ClientId(client as u32).to_string()));
         let mut operations = Operations { list, violation };
         if outcome.checks.iter().any(|check| check.name == LINEARIZABILITY) {
-            operations.add_linearization_points(&case, &time);
+            operations.add_linearization_points(&case, &time, &|operation| {
+                let origin = recording.find_received_message(operation.return_step?)?.1.origin?;
+                Some(recording.steps[origin.created_in].time)
+            });
         }
+        let lanes = operations.list.iter().map(|operation| operation.lane + 1).max().unwrap_or(0);
+        let missing = recording.lane_names.len() - recording.nodes..lanes.saturating_sub(recording.nodes);
+        recording.lane_names.extend(missing.map(|client| ClientId(client as u32).to_string()));
         operations
     }
 
@@ -121,7 +132,7 @@ impl Operations {
         let end = operations.list.iter().map(|operation| operation.end.unwrap_or(operation.start)).max();
         recording.period = start..end.unwrap_or(start);
         if report.is_some() {
-            operations.add_linearization_points(case, &time);
+            operations.add_linearization_points(case, &time, &|_| None);
         }
         operations
     }
@@ -162,8 +173,13 @@ impl Operations {
         lanes.iter().map(name).collect()
     }
 
-    /// Each point is as near to the middle of its operation as the order allows.
-    fn add_linearization_points(&mut self, case: &CheckInput, time: &dyn Fn(usize) -> SimTime) {
+    /// A point is at the time of `find_answer` if the order allows it, and else in the middle of its possible times.
+    fn add_linearization_points(
+        &mut self,
+        case: &CheckInput,
+        time: &dyn Fn(usize) -> SimTime,
+        find_answer: &dyn Fn(&PlacedOperation) -> Option<SimTime>,
+    ) {
         let all = case.operations();
         let Some(end) = self.list.iter().filter_map(|operation| all[operation.source].returned).max() else {
             return;
@@ -179,9 +195,13 @@ impl Operations {
             let mut previous = SimTime::ZERO;
             for (source, deadline) in order.into_iter().zip(deadlines) {
                 let earliest = previous.max(time(all[source].invoked));
-                previous = SimTime::from_ns(earliest.as_ns().midpoint(deadline.max(earliest).as_ns()));
-                if let Some(index) = self.find_by_source(source) {
-                    self.list[index].point = Some(previous);
+                // An operation without a result has no deadline if it is the last one in the order.
+                let latest = if deadline == SimTime::MAX { earliest } else { deadline.max(earliest) };
+                previous = SimTime::from_ns(earliest.as_ns().midpoint(latest.as_ns()));
+                if let Some(operation) = self.find_by_source(source).map(|index| &mut self.list[index]) {
+                    let answered = find_answer(operation).filter(|at| earliest < *at && *at < latest);
+                    previous = answered.unwrap_or(previous);
+                    operation.point = Some(previous);
                 }
             }
         }
@@ -216,6 +236,16 @@ fn place(
         call_step: None,
         return_step: None,
     }
+}
+
+fn find_writer(all: &[HistoryOperation], reader: usize) -> Option<usize> {
+    let HistoryOperation { key, input, output, returned, .. } = &all[reader];
+    let writes_result = |other: &HistoryOperation| {
+        let written =
+            other.input.as_pair().filter(|_| other.f == Function::Cas).map_or(&other.input, |(_, new)| new);
+        Some(other.invoked) < *returned && !other.f.is_read() && other.key == *key && written == output
+    };
+    all.iter().rposition(writes_result).filter(|_| !output.is_nil() && output != input)
 }
 
 fn find_violation_of_run(
@@ -269,7 +299,9 @@ impl HistoryViolation {
         let found = case.find_contradiction(history, impossible);
         let reason = report.explanation.as_ref().and_then(|explanation| explanation.reason.clone());
         let (check, is_minimal) = (LINEARIZABILITY.to_owned(), Some(found.is_minimal));
-        Some(HistoryViolation { check, sources: found.operations, impossible, is_minimal, reason })
+        let writer =
+            find_writer(case.operations(), impossible).filter(|writer| !found.operations.contains(writer));
+        Some(HistoryViolation { check, sources: found.operations, impossible, writer, is_minimal, reason })
     }
 
     fn from_example(check: &str, example: &LevelViolation) -> Option<Self> {
@@ -277,10 +309,17 @@ impl HistoryViolation {
         sources.sort_unstable();
         sources.dedup();
         let reason = Some(example.story.clone());
-        Some(HistoryViolation { check: check.to_owned(), sources, impossible, is_minimal: None, reason })
+        Some(HistoryViolation {
+            check: check.to_owned(),
+            sources,
+            impossible,
+            writer: None,
+            is_minimal: None,
+            reason,
+        })
     }
 
     fn includes(&self, source: usize) -> bool {
-        self.sources.binary_search(&source).is_ok()
+        self.sources.binary_search(&source).is_ok() || self.writer == Some(source)
     }
 }

@@ -8,7 +8,7 @@ use super::debug_text::{DebugText, shorten_debug_text};
 use super::fault_periods::FaultPeriodRecorder;
 use super::recording::{Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step};
 use crate::base::{Address, ClientId, Digest, LinkId, NodeId, Seed, SimTime};
-use crate::run::{MessageDetail, Outcome, PANIC, RunDetail, Watcher, catch_panic};
+use crate::run::{LIMITS, MessageDetail, Outcome, PANIC, RunDetail, Watcher, catch_panic};
 use crate::scenario::Scenario;
 
 /// One event can send a message to each node, or report each entry of a log. These limits bound the memory.
@@ -67,31 +67,32 @@ impl<'a> RunRecorder<'a> {
         window: Window,
         may_continue: &'a dyn Fn() -> bool,
     ) -> Recording {
-        let lane_names = (0..scenario.nodes).map(|node| NodeId(node).to_string()).collect();
-        let (nodes, role_starts) = (scenario.nodes as usize, scenario.role_starts.clone());
-        let has_panicked = outcome.checks.iter().any(|check| check.name == PANIC);
+        let has_check = |name| outcome.checks.iter().any(|check| check.name == name);
         let mut recorder = RunRecorder {
-            recording: Recording { nodes, lane_names, role_starts, ..Recording::default() },
+            recording: Recording::default(),
             faults: FaultPeriodRecorder::default(),
-            nodes: vec![NodeRecord::default(); nodes],
+            nodes: Vec::new(),
             in_transit: BTreeMap::new(),
             due_at_crash: BTreeMap::new(),
             dropped: None,
             window,
             first_recorded_event: None,
-            max_event: if outcome.counters.events == 0 { u64::MAX } else { outcome.counters.events + 1 },
+            max_event: if has_check(LIMITS) { outcome.counters.events } else { u64::MAX },
             now: SimTime::ZERO,
             is_stopped: false,
             may_continue,
         };
         let scenario = scenario.with_forks(&outcome.forked_seed());
         let again = catch_panic(|| runner(&scenario, outcome.seed, &mut recorder));
+        let has_begun = recorder.first_recorded_event.is_some();
         let RunRecorder { mut recording, faults, due_at_crash, window, now, is_stopped, .. } = recorder;
         recording.is_nondeterministic =
-            !is_stopped && !has_panicked && again.is_ok_and(|again| again.digest != outcome.digest);
+            !is_stopped && !has_check(PANIC) && again.is_ok_and(|again| again.digest != outcome.digest);
         recording.period.end = if is_stopped { now } else { now.max(outcome.ended) }.min(window.period.end);
-        recording.period.end = recording.period.end.max(recording.period.start);
-        recording.faults = faults.periods;
+        if !has_begun {
+            recording.period.start = recording.period.end;
+        }
+        recording.faults = faults.finish();
         for (.., message) in due_at_crash.into_keys() {
             let why = "the receiver crashed before it handled the message";
             recording.messages[message].delivery = Delivery::Lost { why };
@@ -276,7 +277,9 @@ impl Watcher for RunRecorder<'_> {
 
     fn on_detail(&mut self, event: u64, at: SimTime, detail: RunDetail<'_>) {
         // The time of a history event comes from the client, and can be missing.
-        self.now = self.now.max(at);
+        if !matches!(detail, RunDetail::HistoryEvent) {
+            self.now = at;
+        }
         self.recording.last_event = event;
         self.is_stopped |= self.now >= self.window.period.end;
         if self.is_stopped {
@@ -284,13 +287,19 @@ impl Watcher for RunRecorder<'_> {
         }
         if self.first_recorded_event.is_none()
             && event >= self.window.first_event
-            && at >= self.window.period.start
+            && self.now >= self.window.period.start
         {
-            (self.first_recorded_event, self.recording.period.start) = (Some(event), at);
+            (self.first_recorded_event, self.recording.period.start) = (Some(event), self.now);
         }
         self.faults.record(self.now, detail);
         match detail {
-            RunDetail::Model(model) => self.recording.model = Some(model.clone()),
+            RunDetail::Setup { scenario, model } => {
+                self.nodes = vec![NodeRecord::default(); scenario.nodes as usize];
+                self.recording.nodes = self.nodes.len();
+                self.recording.lane_names =
+                    (0..scenario.nodes).map(|node| NodeId(node).to_string()).collect();
+                self.recording.setup = Some((scenario.clone(), model.clone()));
+            }
             RunDetail::HistoryEvent => {
                 let step = self.find_current_step().map(|step| step as u32);
                 self.recording.history_steps.push(step);

@@ -4,15 +4,16 @@
 
 use std::ops::Range;
 
-use crate::base::{NodeId, SimTime};
+use crate::base::SimTime;
 use crate::check::SelectedModel;
 use crate::process::RequestId;
+use crate::scenario::Scenario;
 
 #[derive(Default)]
 pub(super) struct Recording {
     pub(super) nodes: usize,
     pub(super) lane_names: Vec<String>,
-    pub(super) role_starts: Vec<NodeId>,
+
     pub(super) period: Range<SimTime>,
     /// True if the run or history has more events than the recording can hold.
     pub(super) is_truncated: bool,
@@ -31,7 +32,7 @@ pub(super) struct Recording {
     pub(super) violations: Vec<(&'static str, usize)>,
     /// For each event of the history, the step in which a client recorded it.
     pub(super) history_steps: Vec<Option<u32>>,
-    pub(super) model: Option<SelectedModel>,
+    pub(super) setup: Option<(Scenario, SelectedModel)>,
 }
 
 /// A node or client handles a message, a timer, a sync, or its own start or crash.
@@ -108,6 +109,13 @@ pub(super) struct FaultPeriod {
 }
 
 impl Recording {
+    /// In a cluster with several roles, such as replicas and supervisors, each role has its own leader and log.
+    pub(super) fn are_in_same_group(&self, lanes: [usize; 2]) -> bool {
+        let starts = self.setup.as_ref().map_or(&[][..], |(scenario, _)| &scenario.role_starts);
+        let [first, second] = lanes.map(|lane| starts.partition_point(|start| start.index() <= lane));
+        first == second
+    }
+
     pub(super) fn find_received_message(&self, step: usize) -> Option<(usize, &Message)> {
         let Cause::Message(message) = self.steps[step].cause else { return None };
         Some((message, &self.messages[message]))

@@ -152,7 +152,7 @@ function drawBands(period) {
     fillBox(color, span[0], box.top + 2, span[1] - (span[1] > 3), box.height - 4);
     const text = span[1] > 110 || !term ? `${role}${term && ", "}${term}` : term;
     const width = fillText(isLeader ? colors.ink : colors.faint, text, span[0] + 5, box.top + 11, span[1] - 8);
-    if (width && isLeader) labels.push({ x: span[0], y: box.top + 11, width });
+    if (width) labels.push({ x: span[0], y: box.top + 11, width });
   }
   for (const { kind, lanes, start, end } of faults) {
     const span = findSpan(start, end, period);
@@ -284,7 +284,7 @@ function fillBar({ item: { index }, x1, x2, y1: y, reach }, color, textColor) {
   const width = x2 - x1, label = names[operations.label[index]];
   fillBox(color, x1, y - reach, width - (width > 3), 2 * reach);
   const textWidth = fillText(textColor, width > 150 ? describeOperation(index) : label, x1 + 4, y, width - 7);
-  if (operations.point[index] >= 0 && width > 5) {
+  if (operations.point[index] >= 0 && width > 9) {
     pen.fillStyle = textColor;
     pen.beginPath();
     pen.arc(toX(operations.point[index]), y + (textWidth ? reach : 0), 2.2, 0, 2 * Math.PI);
@@ -306,8 +306,9 @@ function drawOperations(period) {
         }
         // One bar stands for all short operations that end in the next pixels.
         const covered = toTime(bar.x1 + 4), next = Math.max(i + 1, bisect(indices.length, (i) => maxEnd[i] > covered));
-        if (next > i + 1) bar.x2 = toX(maxEnd[next - 1]);
-        fillBar(bar, colors[names[operations.outcome[indices[i]]]], colors.ink);
+        const color = colors[names[operations.outcome[indices[i]]]];
+        if (next > i + 1) fillBox(color, bar.x1, bar.y1 - bar.reach, Math.ceil(toX(maxEnd[next - 1]) - bar.x1), 2 * bar.reach);
+        else fillBar(bar, color, colors.ink);
         shapes.push(bar);
         i = next;
       }

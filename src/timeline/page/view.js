@@ -105,7 +105,9 @@ function findReadablePeriod(time) {
   const [times, count] = messages.count ? [messages.sent, READABLE_MESSAGES] : [operations.start, READABLE_OPERATIONS];
   const first = clamp(bisect(times.length, (i) => times[i] >= time) - count / 2, 0, Math.max(0, times.length - count));
   const [start, end] = [first > 0 ? times[first] : firstTime, times[first + count] ?? lastTime];
-  const half = Math.max((end - start) / 2, summary.countsEvents ? 1 : 1000);
+  // On the side with more events, the period would otherwise be crowded.
+  const distances = [first > 0 ? time - start : 0, end < lastTime ? end - time : 0].filter((distance) => distance > 0);
+  const half = Math.max(Math.min(...distances, end - start), summary.countsEvents ? 1 : 1000);
   return [time - half, time + half];
 }
 

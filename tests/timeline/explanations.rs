@@ -1,0 +1,123 @@
+//! Explanations of the planted bugs, and linearization points.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use atropos::history::Value;
+use atropos::registry::Registry;
+use atropos::timeline::PageNotes;
+
+use super::folder::Folder;
+use super::{read_columns, record};
+
+fn explain(folder: &Folder, scenario: &str) -> String {
+    let out = folder.atropos(&format!("run {scenario}")).out;
+    let (_, rest) = out.split_once("\nexplanation\n").unwrap_or_else(|| panic!("{scenario}: {out}"));
+    rest.split_once("\n\n").unwrap().0.to_owned()
+}
+
+#[track_caller]
+fn assert_contains_in_order(text: &str, parts: &[&str]) {
+    parts
+        .iter()
+        .fold(text, |rest, part| rest.split_once(part).unwrap_or_else(|| panic!("{part}:\n{text}")).1);
+}
+
+/// The rules that find the earlier observation depend on the texts of the violations.
+#[test]
+fn each_planted_bug_has_an_exact_explanation() {
+    let (folder, mut count) = (Folder::new("planted"), 0);
+    let protocols = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/bugs")).unwrap();
+    for file in protocols.flat_map(|protocol| fs::read_dir(protocol.unwrap().path()).unwrap()) {
+        let path = file.unwrap().path().with_extension("");
+        let [bug, protocol] = [&path, path.parent().unwrap()].map(|path| path.file_name().unwrap().display());
+        let text = explain(&folder, &format!("bugs/{protocol}/{bug}"));
+        let required: &[&str] = match text.split('`').nth(1).unwrap() {
+            "linearizability" => &["contradict each other", " 1. ", " answered ", " 2. ", "is impossible."],
+            "liveness" => &[" 1. ", "At the end, n0 is "],
+            // The violation is that the acceptor made no observation.
+            "chosen-by-quorum" => &["violates the invariant.\n      At "],
+            _ => &[" 1. n", "\n      At ", " 2. n", "violates the invariant.\n      At "],
+        };
+        assert_contains_in_order(&text, required);
+        let is_vague = text.contains("most similar") && !text.contains("`chosen-by-quorum`");
+        assert!(
+            !is_vague && !text.contains("reached its limit") && !text.contains("not deterministic"),
+            "{bug}: {text}"
+        );
+        count += 1;
+    }
+    assert!(count > 60, "{count}");
+}
+
+#[test]
+fn two_leaders_are_explained_by_their_votes() {
+    let text = explain(&Folder::new("votes"), "bugs/raft/vote-not-persisted");
+    let vote = "received `Vote { term: 3, granted: true, pre: false }` from n2";
+    let elected = "reported `Role { role: Leader, term: 3 }`";
+    let [first, second] = ["1. n1", "2. n3"].map(|node| format!("{node} {elected}"));
+    // The vote waits for a sync, so the chain reaches `RequestVote` only through the held output.
+    assert_contains_in_order(
+        &text,
+        &[&first, "`RequestVote", vote, &second, "`RequestVote", vote, "crash of n2"],
+    );
+}
+
+#[test]
+fn stale_read_names_the_deposed_leader() {
+    let text = explain(&Folder::new("stale"), "bugs/raft/reads-unconfirmed");
+    let parts = [
+        "3 operations on key 0",
+        "1. `write 133`",
+        "2. `write 150`",
+        "as leader in term 3",
+        "3. `read → 133`",
+        "n0 answered `Done(Value(Some(133)))`",
+        "as leader in term 2",
+        "Applied { index: 134,",
+        "n1 had become leader in term 3",
+        "without waiting for a message",
+        "Since 2s: partition: n0 cut off from n1, n2.",
+    ];
+    assert_contains_in_order(&text, &parts);
+}
+
+#[test]
+fn linearization_points_form_a_legal_order() {
+    let text =
+        "protocol = 'raft'\nduration = '4s'\nnetwork.loss = 0.05\nclients = { keys = 2, timeout = '100ms' }
+        faults = [{ kind = 'crash', target = 'leader', every = '1s', for = '300ms' }]";
+    let (outcome, timeline) = record(&Registry::builtin(), text);
+    assert_eq!(timeline.explain_failure(&outcome), [""; 0]);
+    assert!(outcome.operations.info > 10 && outcome.operations.ok > 200, "{:?}", outcome.operations);
+    let columns = read_columns(&timeline.render_page(&outcome, &PageNotes::default()));
+    let (operations, mut points) = (outcome.history.operations().unwrap(), Vec::new());
+    for (index, operation) in operations.iter().enumerate() {
+        let time = |event: usize| outcome.history.events[event].time.unwrap().as_ns();
+        let point =
+            columns["operationPointAfter"][index].as_u64().map(|after| time(operation.invoked) + after);
+        match columns["names"][columns["operationOutcome"][index].as_u64().unwrap() as usize]
+            .as_str()
+            .unwrap()
+        {
+            "ok" => assert!(
+                point.is_some_and(|point| point <= time(operation.returned.unwrap())),
+                "{operation:?}"
+            ),
+            "fail" => assert_eq!(point, None),
+            _ => {}
+        }
+        points.extend(point.map(|point| (point, index)));
+    }
+    points.sort_unstable();
+    let mut registers = BTreeMap::new();
+    for operation in points.into_iter().map(|(_, index)| &operations[index]) {
+        let register: &mut Value = registers.entry(&operation.key).or_default();
+        match (operation.f.name(), operation.input.as_pair()) {
+            ("read", _) => assert_eq!(*register, operation.output),
+            ("cas", Some((old, new))) => assert_eq!(std::mem::replace(register, new.clone()), *old),
+            _ => *register = operation.input.clone(),
+        }
+    }
+}
