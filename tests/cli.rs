@@ -264,7 +264,7 @@ fn replay_reproduces_run_or_reports_difference() {
     assert_eq!(other.out.lines().count(), 1);
     assert_eq!(folder.read("results/cut/0x3/results.json"), tampered);
     assert_eq!(folder.read("results/cut/0x3/trace.jsonl"), whole);
-    assert_eq!(folder.files("results").len(), 5);
+    assert_eq!(folder.files("results").len(), 6);
 }
 
 /// Outside `scenarios/` the file name alone names the scenario, so two scenarios can share a result folder.

@@ -48,8 +48,9 @@ fn run_prints_timeline_summary_and_verdict() {
     // There is no throughput while the leader is isolated and before the next election.
     assert!(rows[1].starts_with("  throughput  ") && rows[1].chars().count() == 14 + 40, "{}", rows[1]);
     assert_eq!(rows[2], format!("  partition   {}{}", " ".repeat(12), "━".repeat(8)));
-    assert!(rows[5].starts_with("No violation in ") && rows[5].contains(", 1 partition, "), "{}", rows[5]);
-    assert_eq!((rows[4], rows[6], rows[7]), ("", "", "verdict  valid"));
+    assert_eq!(rows[4..7], ["", "To see the run in timeline.html, add --timeline.", ""]);
+    assert!(rows[7].starts_with("No violation in ") && rows[7].contains(", 1 partition, "), "{}", rows[7]);
+    assert_eq!(rows[8..10], ["", "verdict  valid"]);
     let sweep = folder.atropos("run cut.toml --seeds 0..3").with(0);
     assert!(sweep.out.contains("\n\nNo violation in 3 seeds.\n\nverdict  valid\n"), "{}", sweep.out);
 }

@@ -132,6 +132,18 @@ impl FinishedRun {
         if session.is_for_program {
             session.write_json(&self.results)?;
         }
+        self.write_text_report(scenario, replay_command, results, earlier, difference, session)
+    }
+
+    pub(super) fn write_text_report(
+        &self,
+        scenario: &Scenario,
+        replay_command: &str,
+        results: Option<&Path>,
+        earlier: &EarlierRun,
+        difference: &ReplayDifference,
+        session: &mut CommandContext,
+    ) -> io::Result<()> {
         let text = match has_panicked(&self.outcome) && self.outcome.ended == SimTime::ZERO {
             _ if session.quiet => format_failed_checks(&self.outcome),
             true => format_panic_summary(scenario, &self.outcome, &self.results),

@@ -57,7 +57,7 @@ pub(super) struct ReplayArguments {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 enum TraceFormat {
-    /// Trace Event Format, for Perfetto and chrome://tracing
+    /// Trace Event Format of Chrome, for Perfetto
     Chrome,
     /// A log with vector clocks, for ShiViz
     Shiviz,
@@ -171,7 +171,9 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         // The trace could not be printed, so the report on the same stream would fail, too.
         Some(error) => Err(error),
         None => session.choose_output_stream().write_all(gap.as_bytes()).and_then(|()| {
-            run.write_run_report(&scenario, &command, results, &earlier, &difference, session)
+            let write =
+                if args.json { FinishedRun::write_run_report } else { FinishedRun::write_text_report };
+            write(&run, &scenario, &command, results, &earlier, &difference, session)
         }),
     };
     if bytes_left.is_none() && !session.quiet {

@@ -1,4 +1,4 @@
-//! Writes a recording in the Trace Event Format of Chrome, which Perfetto and `chrome://tracing` open.
+//! Writes a recording in the Trace Event Format of Chrome, which Perfetto opens.
 //!
 //! Each node and client is a process. Steps are slices, and messages are flows between slices. Operations, roles
 //! and faults are asynchronous slices, because they can overlap.
@@ -14,6 +14,9 @@ use crate::base::SimTime;
 
 /// Handlers take no simulated time, but a flow needs a slice with a duration.
 const MAX_SLICE_NS: u64 = 10_000;
+
+/// The developer tools of Chrome bind a flow only to slices of the same category.
+const STEP_CATEGORY: &str = "event";
 
 struct TraceEventWriter<'a> {
     out: &'a mut dyn Write,
@@ -74,9 +77,9 @@ pub(super) fn write_trace(
                 events.write(
                     message.from,
                     message.sent,
-                    json!({"ph": "s", "cat": "message", "name": name, "id": id}),
+                    json!({"ph": "s", "cat": STEP_CATEGORY, "name": name, "id": id}),
                 )?;
-                let end = json!({"ph": "f", "bp": "e", "cat": "message", "name": name, "id": id});
+                let end = json!({"ph": "f", "bp": "e", "cat": STEP_CATEGORY, "name": name, "id": id});
                 events.write(message.to, message.ended, end)?;
             }
             (Delivery::Lost { why }, _) => {
@@ -128,7 +131,7 @@ fn write_steps(recording: &Recording, events: &mut TraceEventWriter) -> io::Resu
         events.write(
             step.lane,
             step.time,
-            json!({"ph": "X", "cat": step.kind, "name": name, "dur": duration, "args": args}),
+            json!({"ph": "X", "cat": STEP_CATEGORY, "name": name, "dur": duration, "args": args}),
         )?;
     }
     Ok(())

@@ -76,11 +76,15 @@ fn is_about_latest_state(invariant: &str, words: &[&str], later: Reported) -> bo
 
 fn clashes(invariant: &str, words: &[&str], earlier: Reported, later: Reported) -> bool {
     let same = |name| earlier.field(name) == later.field(name);
-    let mentioned = |name| words.windows(2).rfind(|pair| pair[0] == name).map(|pair| pair[1]);
+    let is_value = |word: &str| word.contains(|c: char| c.is_ascii_digit());
+    let mentioned =
+        |name| words.windows(2).rfind(|pair| pair[0] == name && is_value(pair[1])).map(|pair| pair[1]);
     let is_mentioned = |name| earlier.field(name).is_some() && earlier.field(name) == mentioned(name);
     let number = |text: Option<&str>| text?.parse::<u64>().ok();
-    let commits_mentioned_index =
-        || earlier.is(&["Committed"]) && number(earlier.field("index")) >= number(mentioned("index"));
+    let commits_mentioned_index = || {
+        earlier.is(&["Committed"])
+            && number(mentioned("index")).is_some_and(|index| number(earlier.field("index")) >= Some(index))
+    };
     let is_election = || earlier.is(&["Role"]) && earlier.field("role") == Some("Leader");
     let is_same_node = earlier.node == later.node;
     let is_other_node = || !is_same_node && words.contains(&earlier.node);

@@ -147,8 +147,9 @@ impl<'a> Explanation<'a> {
             }
         };
         self.add(0, format!("`{check}` is violated: {claim}."), None);
+        // Three operations show an overwritten value. Fewer or many more need the reason of the checker.
         if let Some(reason) =
-            reason.as_ref().filter(|_| is_minimal.is_some() && !(2..=MAX_OPERATIONS).contains(&all.len()))
+            reason.as_ref().filter(|_| is_minimal.is_some() && !(3..=MAX_OPERATIONS).contains(&all.len()))
         {
             self.add(0, format!("The last result is impossible, because {reason}."), None);
         }

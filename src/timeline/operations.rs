@@ -215,7 +215,8 @@ fn place(
     time: &dyn Fn(usize) -> SimTime,
 ) -> PlacedOperation {
     let HistoryOperation { process, f, key, input, output, invoked, returned, outcome } = operation;
-    let argument = if input.is_nil() { String::new() } else { format!(" {}", input.to_short_text()) };
+    let argument =
+        if input.is_nil() || f.is_read() { String::new() } else { format!(" {}", input.to_short_text()) };
     let has_result = *outcome == Completion::Ok && (output != input || f.is_read() || f.name() == "propose");
     let result = if has_result { format!(" → {}", output.to_short_text()) } else { String::new() };
     let positions = history.file_positions();

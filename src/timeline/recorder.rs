@@ -35,6 +35,7 @@ pub(super) struct RunRecorder<'a> {
     due_at_crash: BTreeMap<TransitKey, u64>,
     /// The message that the next `Lost` detail belongs to.
     dropped: Option<usize>,
+    are_faults_cleared: bool,
     window: Window,
     first_recorded_event: Option<u64>,
     /// A run that the memory limit has ended must not continue in the recording.
@@ -75,6 +76,7 @@ impl<'a> RunRecorder<'a> {
             in_transit: BTreeMap::new(),
             due_at_crash: BTreeMap::new(),
             dropped: None,
+            are_faults_cleared: false,
             window,
             first_recorded_event: None,
             max_event: if has_check(LIMITS) { outcome.counters.events } else { u64::MAX },
@@ -179,10 +181,11 @@ impl<'a> RunRecorder<'a> {
         };
         let due_now = self.in_transit.range(due_in(self.now, self.now)).next().map(|(key, _)| *key);
         let overdue = || find(&self.in_transit, self.now).or_else(|| find(&self.due_at_crash, self.now));
+        // When all faults end, delayed messages arrive early.
+        let early = || self.are_faults_cleared.then(|| find(&self.in_transit, SimTime::MAX)).flatten();
         let key = match hash {
-            // When all faults end, delayed messages arrive early.
-            Some(_) => overdue().or_else(|| find(&self.in_transit, SimTime::MAX)).or(due_now),
-            None => due_now.or_else(overdue),
+            Some(_) => overdue().or_else(early).or(due_now),
+            None => due_now.or_else(overdue).or_else(early),
         }?;
         self.in_transit.remove(&key).or_else(|| self.due_at_crash.remove(&key));
         Some(key.3)
@@ -308,6 +311,7 @@ impl Watcher for RunRecorder<'_> {
                 self.on_node_state(node.index(), leads, writes, held_outputs);
             }
             RunDetail::Crashed { node, .. } => self.on_crash(node.index()),
+            RunDetail::FaultsCleared => self.are_faults_cleared = true,
             _ if !self.is_recording() => {}
             RunDetail::Sent { message, arrival } => self.on_sent(message, arrival),
             RunDetail::Received(message) => self.on_received(message),

@@ -65,6 +65,24 @@ fn two_leaders_are_explained_by_their_votes() {
 }
 
 #[test]
+fn truncated_entry_is_explained_by_its_commit() {
+    let text = explain(&Folder::new("truncated"), "bugs/raft/truncates-always");
+    assert_contains_in_order(
+        &text,
+        &["at index 7", "1. n2 reported `Committed { index: 9,", "2. n1 reported `Appended { index: 7,"],
+    );
+}
+
+#[test]
+fn repeated_write_is_shown_with_its_lost_response() {
+    let text = explain(&Folder::new("repeated"), "bugs/raft/repeats-commands");
+    assert_contains_in_order(
+        &text,
+        &["3. `read → 13`", "4. `write 13`", "`Done(Written)`, which was lost", "n2 answered"],
+    );
+}
+
+#[test]
 fn stale_read_names_the_deposed_leader() {
     let text = explain(&Folder::new("stale"), "bugs/raft/reads-unconfirmed");
     let parts = [

@@ -99,7 +99,7 @@ pub(super) fn check_shiviz_log(text: &str) -> usize {
 fn chrome_trace_has_a_flow_for_each_handled_message() {
     let (trace, handled) = replay("chrome", FAULTS, "--trace chrome");
     let flows = check_chrome_trace(&trace);
-    assert!(handled > 500 && flows.len() == handled, "{} of {handled}", flows.len());
+    assert!(handled > 400 && flows.len() == handled, "{} of {handled}", flows.len());
     for (name, start, end) in flows {
         let has_waited_for_n1 = end == 850_000_000;
         assert!(

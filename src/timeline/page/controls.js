@@ -218,6 +218,7 @@ async function startPage() {
   onhashchange = readAddress;
   new ResizeObserver(adaptToWindow).observe(byId("stage"));
   matchMedia("(prefers-color-scheme: dark)").onchange = adaptToWindow;
+  performance.mark("ready");
   document.body.dataset.state = "ready";
 }
 

@@ -285,7 +285,7 @@ function fillBar({ item: { index }, x1, x2, y1: y, reach }, color, textColor) {
   fillBox(color, x1, y - reach, width - (width > 3), 2 * reach);
   const textWidth = fillText(textColor, width > 150 ? describeOperation(index) : label, x1 + 4, y, width - 7);
   if (operations.point[index] >= 0 && width > 9) {
-    pen.fillStyle = textColor;
+    pen.fillStyle = colors.ink;
     pen.beginPath();
     pen.arc(toX(operations.point[index]), y + (textWidth ? reach : 0), 2.2, 0, 2 * Math.PI);
     pen.fill();

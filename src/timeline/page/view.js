@@ -123,8 +123,10 @@ function showFailure() {
 /** Moves the view only if the item is outside it or too small to see. */
 function reveal(item) {
   const [start, end] = findPeriod(item), [from, to] = findVisiblePeriod(), readable = findReadablePeriod(start);
-  const isTooSmall = view.axis === linearAxis || !keyTimes.includes(start) ? to - from > 8 * (readable[1] - readable[0]) : false;
-  if (isTooSmall && toX(end) - toX(start) < 20) {
+  const isCrowded = to - from > 8 * (readable[1] - readable[0]) && toX(end) - toX(start) < 20;
+  // The stretched axis has room only for the events of the explanation.
+  const isStretched = view.axis === stretchedAxis;
+  if (isStretched ? !keyTimes.includes(start) && (isCrowded || start < from || start > to) : isCrowded) {
     view.axis = linearAxis;
     showPeriod(readable[0], Math.max(readable[1], end));
   } else if (start < from || start > to) {
