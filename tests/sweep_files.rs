@@ -341,7 +341,7 @@ fn finished_results_are_saved_if_stdout_is_closed() {
     assert_eq!(ended.err, "");
     folder.atropos("replay calm.toml --seed 3 --out expected").with(0);
     let files = folder.files("replayed");
-    assert_eq!(files.len(), 5, "{files:?}");
+    assert_eq!(files.len(), 6, "{files:?}");
     for file in files {
         let expected = fs::read(folder.0.join(file.replace("replayed", "expected"))).unwrap();
         assert!(fs::read(folder.0.join(&file)).unwrap() == expected, "{file}");
