@@ -160,6 +160,7 @@ pub mod replication;
 pub mod report;
 pub mod run;
 pub mod scenario;
+mod shrink;
 #[warn(missing_docs)]
 pub mod storage;
 pub mod sweep;

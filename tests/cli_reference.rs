@@ -373,7 +373,7 @@ fn completions_and_man_pages_cover_all_commands() {
     let page = run_ok(&folder, "man");
     for command in [
         "run", "sweep", "merge", "replay", "check", "export", "validate", "new", "explain", "list", "schema",
-        "man",
+        "man", "shrink",
     ] {
         assert!(page.contains(&format!("atropos\\-{command}(1)")), "{command}: {page}");
         let own = run_ok(&folder, &format!("man {command}"));

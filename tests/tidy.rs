@@ -25,6 +25,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("registry", 8),
     ("sweep", 9),
     ("compare", 9),
+    ("shrink", 9),
     ("report", 9),
     ("reference", 9),
     ("timeline", 9),
@@ -36,7 +37,8 @@ const LAYERS: &[(&str, u32)] = &[
 ];
 
 /// Imports within a layer that are allowed.
-const ALLOWED_IN_LAYER: &[(&str, &str)] = &[("sweep", "report"), ("compare", "report")];
+const ALLOWED_IN_LAYER: &[(&str, &str)] =
+    &[("sweep", "report"), ("compare", "report"), ("shrink", "report"), ("shrink", "sweep")];
 
 /// The highest layer that the state machine of a protocol may import. Only its `protocol.rs` may use scenarios and the
 /// simulator.

@@ -22,6 +22,7 @@ mod run;
 mod run_options;
 mod scenario_file;
 mod scenario_test;
+mod shrink;
 mod sweep;
 #[cfg(test)]
 mod tests;
@@ -48,6 +49,7 @@ Examples:
   atropos run scenarios/raft/leader-partition.toml
   atropos sweep scenarios/raft --seeds 0..1000
   atropos replay scenarios/raft/leader-partition.toml --seed 0x2a
+  atropos shrink canary/raft-forgets-vote --seed 0x9
   atropos check results/raft/leader-partition/0x1/history.jsonl";
 
 const EXIT_CODES: &str = "\
@@ -78,6 +80,7 @@ enum Command {
     Compare(compare::CompareArguments),
     Merge(merge::MergeArguments),
     Replay(replay::ReplayArguments),
+    Shrink(shrink::ShrinkArguments),
     Check(check::CheckArguments),
     Export(export::ExportArguments),
     Validate(validate::ValidateArguments),
@@ -167,6 +170,7 @@ impl Command {
             Command::Compare(args) => args.options.json,
             Command::Merge(args) => args.json,
             Command::Replay(args) => args.has_machine_readable_output(),
+            Command::Shrink(args) => args.json,
             Command::Check(args) => args.json,
             Command::Validate(args) => args.json,
             Command::List(args) => args.json,
@@ -184,6 +188,7 @@ fn execute_command(command: &Command, session: &mut CommandContext) -> Result<()
         Command::Compare(args) => return compare::run_comparison(args, session),
         Command::Merge(args) => return merge::merge_shards(args, session),
         Command::Replay(args) => return replay::replay_seed(args, session),
+        Command::Shrink(args) => return shrink::shrink_failure(args, session),
         Command::Check(args) => return check::check_history_file(args, session),
         Command::Validate(args) => return validate::validate_scenarios(args, session),
         Command::Export(args) => export::export_history(args, session),

@@ -20,15 +20,33 @@ pub(super) const SCENARIOS_FOLDER: &str = "scenarios";
 /// Without a limit, reading a device such as `/dev/zero` would never end.
 const MAX_BYTES: u64 = 64 << 20;
 
-/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if the file has no contestants.
 pub(super) fn load_scenario(protocols: &[ProtocolSpec], argument: &str, set: &[String]) -> Result<Scenario> {
-    let Some((file, name)) = argument.rsplit_once('#').filter(|_| !find_scenario_path(argument).is_file())
-    else {
-        let reader = Reader::new(protocols).set(set).opener(&open_referenced_file);
-        return read_scenario(argument, |source| reader.read(source));
+    load_scenario_and_files(protocols, argument, set).map(|(scenario, _)| scenario)
+}
+
+/// The files that a scenario refers to, by the names that it uses for them.
+pub(super) type ReferencedFiles = BTreeMap<String, Opened>;
+
+/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if the file has no contestants.
+pub(super) fn load_scenario_and_files(
+    protocols: &[ProtocolSpec],
+    argument: &str,
+    set: &[String],
+) -> Result<(Scenario, ReferencedFiles)> {
+    let files = RefCell::new(ReferencedFiles::new());
+    let open = |name: &str, from: &str| {
+        open_referenced_file(name, from)
+            .inspect(|file| drop(files.borrow_mut().insert(name.to_owned(), file.clone())))
     };
-    let mut chosen = load_selected_contestants(protocols, file, set, ContestantSelection::Named(name))?;
-    Ok(chosen.swap_remove(0).scenario)
+    let reader = Reader::new(protocols).set(set).opener(&open);
+    let scenario = match argument.rsplit_once('#').filter(|_| !find_scenario_path(argument).is_file()) {
+        None => read_scenario(argument, |source| reader.read(source))?,
+        Some((file, name)) => {
+            let read = |source: Source<'_>| reader.read_all(source, ContestantSelection::Named(name));
+            read_scenario(file, read)?.swap_remove(0).scenario
+        }
+    };
+    Ok((scenario, files.into_inner()))
 }
 
 pub(super) fn load_selected_contestants(

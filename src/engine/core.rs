@@ -3,6 +3,7 @@
 use super::counters::{Counters, increase_counter};
 use super::event::{CorruptedMessage, CriticalMomentNodes, Event, FaultEvent};
 use super::faults::{ActiveMessageFault, find_message_fault_effect};
+use super::injections::InjectionLog;
 use super::node::{NodeState, SentMessageCounter};
 use super::observer::{Happening, Observer};
 use super::queue::{EventQueue, Slab};
@@ -58,6 +59,7 @@ pub(super) struct EngineState<P: Process> {
     pub(super) clock: ClockConfig,
     pub(super) damaged_disks: DamagedDisks,
     pub(super) service_time: SimDuration,
+    pub(super) injections: Option<Box<InjectionLog>>,
 }
 
 #[derive(Clone, Debug)]
@@ -121,6 +123,7 @@ impl<P: Process> EngineState<P> {
             clock: world.clock,
             damaged_disks: DamagedDisks::new(world.damaged_most),
             service_time: world.service_time,
+            injections: None,
         };
         core.initialize_node_clocks();
         core.update_link_fault_flags();
@@ -187,7 +190,8 @@ impl<P: Process> EngineState<P> {
     pub(super) fn update_link_fault_flags(&mut self) {
         self.all_links_open =
             self.network.partitions.is_empty() && !self.network.link_faults.has_stalled_link;
-        self.inspects_sends = self.reports_sends || !self.message_faults.is_empty();
+        self.inspects_sends =
+            self.reports_sends || self.injections.is_some() || !self.message_faults.is_empty();
         self.can_send_on_fast_path = self.network.can_use_fast_path()
             && !self.inspects_sends
             && !self.decisions.has_random_number_overrides();
@@ -231,6 +235,9 @@ impl<P: Process> EngineState<P> {
         }
         let delivery = decide_message_delivery(&mut self.network, &self.decisions, sent);
         if self.inspects_sends {
+            if let Some(log) = &mut self.injections {
+                log.add_message(sent, event.kind(), &delivery);
+            }
             return self.send_inspected_message(link, delivery, event, observer);
         }
         if let Some(why) = delivery.loss {

@@ -19,6 +19,7 @@ mod counters;
 mod event;
 mod faults;
 mod host;
+mod injections;
 mod node;
 mod observer;
 mod queue;
@@ -26,6 +27,8 @@ mod timers;
 mod world;
 
 pub use counters::{COUNTERS, CounterSpec, Counters};
+pub use injections::InjectionLog;
+pub(crate) use injections::{InjectedFault, RoutedMessage};
 pub use observer::{DiskFaultEffect, Happening, Observer};
 pub(crate) use queue::EventQueue;
 pub(crate) use world::NodeConfig;

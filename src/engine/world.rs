@@ -8,6 +8,7 @@ use super::counters::{Counters, increase_counter};
 use super::event::{Event, FaultEvent, add_message_to_digest};
 use super::faults::FaultSchedule;
 use super::host::{ClientOutputHandler, NodeOutputHandler};
+use super::injections::InjectionLog;
 use super::node::{DelayedOutput, DiskWrites, InboxItem, NodeState};
 use super::observer::{Happening, Observer};
 use super::queue::Entry;
@@ -206,6 +207,15 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// Lists the nodes that a partition prevents `node` from sending to.
     pub(crate) fn list_unreachable_nodes(&self, node: NodeId) -> Vec<NodeId> {
         self.filter_nodes(|to| to != node && self.core.network.partitions.blocks_link(LinkId::new(node, to)))
+    }
+
+    pub(crate) fn record_injections(&mut self) {
+        self.core.injections = Some(Box::default());
+        self.core.update_link_fault_flags();
+    }
+
+    pub(crate) fn take_injections(&mut self) -> InjectionLog {
+        self.core.injections.take().map_or_else(InjectionLog::default, |log| *log)
     }
 
     pub(crate) fn reduce_workload_between_faults(&mut self, share: Probability) {

@@ -176,7 +176,7 @@ impl Shape {
         (count >= min_nodes).then_some(Shape::PartialPartition { positions, count, pattern })
     }
 
-    fn blocks_link(&self, link: LinkId) -> bool {
+    pub(crate) fn blocks_link(&self, link: LinkId) -> bool {
         let LinkId { from, to } = link;
         let is_between_nodes = from.as_node().is_some() && to.as_node().is_some();
         match self {

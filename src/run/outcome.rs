@@ -6,7 +6,7 @@ use super::{FaultOccurrence, NodeFault, ReachedState};
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
 use crate::check::{CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict};
-use crate::engine::Counters;
+use crate::engine::{Counters, InjectionLog};
 use crate::history::{History, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
 use crate::scenario::Scenario;
@@ -42,6 +42,8 @@ pub struct Outcome {
     pub measures: Measures,
     /// The list is empty unless [`Scenario::records_states`] is true.
     pub states: Vec<ReachedState>,
+    /// The log is empty unless [`Scenario::records_injections`] is true.
+    pub injections: InjectionLog,
 }
 
 impl Outcome {

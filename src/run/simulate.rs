@@ -173,11 +173,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             let why = limit.clone().unwrap_or_else(|| format!("by a violation, at {ended}"));
             Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
         };
-        let mut invariants = check_invariants(&monitor);
-        invariants.extend(panic.map(|message| {
-            let detail = Some(format!("at {ended}: {message}"));
-            CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at: Some(ended) }
-        }));
+        let invariants = check_invariants(&monitor, panic, ended);
         let mut checks = sort_checks(scenario, [invariants, history_checks, final_checks]);
         let cut = |why| CheckResult { name: LIMITS, verdict: Verdict::Unknown, detail: Some(why), at: None };
         checks.extend(limit.map(cut));
@@ -203,6 +199,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             report,
             measures,
             states: states.map(|states| states.reached).unwrap_or_default(),
+            injections: world.take_injections(),
         }
     }
 }
@@ -232,6 +229,9 @@ impl<P: Process> ClusterSetup<P> {
         if scenario.records_states {
             world.report_moments();
         }
+        if scenario.records_injections {
+            world.record_injections();
+        }
         world
     }
 }
@@ -249,14 +249,22 @@ fn combine_verdicts(checks: &[CheckResult]) -> Verdict {
     [Verdict::Invalid, Verdict::Unknown].into_iter().find(occurs).unwrap_or(Verdict::Valid)
 }
 
-fn check_invariants<O, M: Monitor<O>>(monitor: &M) -> Vec<CheckResult> {
+fn check_invariants<O, M: Monitor<O>>(
+    monitor: &M,
+    panic: Option<String>,
+    ended: SimTime,
+) -> Vec<CheckResult> {
     let check = |name: &&'static str| {
         let violation = monitor.violation(name);
         let verdict = if violation.is_some() { Verdict::Invalid } else { Verdict::Valid };
         let detail = violation.map(|violation| format!("at {}: {}", violation.at, violation.detail));
         CheckResult { name, verdict, detail, at: violation.map(|violation| violation.at) }
     };
-    monitor.names().iter().map(check).collect()
+    let panic = panic.map(|message| {
+        let detail = Some(format!("at {ended}: {message}"));
+        CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at: Some(ended) }
+    });
+    monitor.names().iter().map(check).chain(panic).collect()
 }
 
 fn check_final_cluster_state<P: Process, C, M: Monitor<P::Observation>>(

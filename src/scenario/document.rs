@@ -58,8 +58,7 @@ impl<'p> Decoder<'p> {
         let (promises, stops_at_violation, measures) =
             self.decode_check_section(own.as_ref(), clients.as_ref().and_then(|clients| clients.until));
         let (expect, sometimes) = self.decode_expect_section(&promises);
-        let (limits, warmup) = (self.decode_section(&sections::LIMITS, &[]), self.decode_warmup_time());
-        self.add_nonempty_section_settings("[limits]", &limits.settings);
+        let (limits, warmup) = (self.decode_limits_section(), self.decode_warmup_time());
         self.check_random_faults_are_tolerated(&network, &disk_table);
         self.require_bandwidth_for_buffer(&network);
         let ForkedSeed { seed, forks } = self.top.settings.seed("seed")?;
@@ -70,6 +69,7 @@ impl<'p> Decoder<'p> {
             seed,
             forks,
             records_states: false,
+            records_injections: false,
             duration: duration?,
             nodes: nodes?,
             role_starts: self.roles.iter().filter_map(|(_, nodes)| nodes.first().copied()).collect(),
@@ -96,6 +96,12 @@ impl<'p> Decoder<'p> {
             overrides: Vec::new(),
             tables: std::mem::take(&mut self.tables),
         })
+    }
+
+    fn decode_limits_section(&mut self) -> DecodedTable {
+        let limits = self.decode_section(&sections::LIMITS, &[]);
+        self.add_nonempty_section_settings("[limits]", &limits.settings);
+        limits
     }
 
     fn decode_top_level_keys(&mut self) -> DecodedTable {

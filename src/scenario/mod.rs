@@ -72,6 +72,8 @@ pub struct Scenario {
     pub forks: Vec<Fork>,
     /// If true, the outcome of a run lists the abstract states that the run reached.
     pub records_states: bool,
+    /// If true, the outcome of a run lists its faults and messages.
+    pub records_injections: bool,
     pub duration: SimDuration,
     pub nodes: u32,
     /// The first node id of each role, or an empty list if all nodes have the same role.

@@ -41,7 +41,7 @@ impl FailureKinds {
     }
 }
 
-fn remove_details_from_reason(reason: &str) -> String {
+pub(crate) fn remove_details_from_reason(reason: &str) -> String {
     let (mut shape, mut rest) = (String::new(), reason);
     // The text "election-safety: at 1.2s: two leaders" becomes "election-safety: two leaders".
     if let Some((check, detail)) = reason.split_once(": ")

@@ -8,11 +8,12 @@ use std::hash::Hash;
 pub(super) use links::{ActiveMessageFault, find_message_fault_effect};
 
 use super::event::{CriticalMomentNodes, Event, FaultEvent};
+use super::injections::InjectedFault;
 use super::observer::{Happening, Observer};
 use super::queue::Entry;
 use super::world::{World, WorldConfig};
 use crate::base::keys::Target;
-use crate::base::{Draw, NodeId, RandomStreamId};
+use crate::base::{Draw, LinkId, NodeId, RandomStreamId, SimDuration};
 use crate::clocks::Clock;
 use crate::faults::{Action, Fault, Healing};
 use crate::network::Shape;
@@ -109,9 +110,16 @@ impl<P: Process, C> World<P, C> {
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
         targets.hash(&mut self.core.digest);
         observer.on_happening(self.core.now, &Happening::Fault { action: &action, targets: &targets, lasts });
+        if !matches!(action, Action::Partition(_) | Action::CrashLoop { .. } | Action::RollingRestart { .. })
+        {
+            self.log_injection(fault, (&action, &targets, lasts), None);
+        }
         match &action {
             Action::Partition(shape) => {
                 let shape = self.choose_partition_shape(fault, shape, &targets);
+                if shape.is_some() {
+                    self.log_injection(fault, (&action, &targets, lasts), shape.as_ref());
+                }
                 let partitions = &mut self.core.network.partitions;
                 match shape.and_then(|shape| partitions.begin_partition(shape, lasts.is_none())) {
                     None => self.core.counters.misses += 1,
@@ -152,6 +160,28 @@ impl<P: Process, C> World<P, C> {
         self.core.update_link_fault_flags();
     }
 
+    /// Call this function before the fault takes effect.
+    fn log_injection(
+        &mut self,
+        index: u32,
+        (action, targets, lasts): (&Action, &[NodeId], Option<SimDuration>),
+        partition: Option<&Shape>,
+    ) {
+        let Some(mut log) = self.core.injections.take() else { return };
+        if action.damages_durable_data() {
+            log.exceeds_disk_limit |= self.limit_damaged_disks(targets.to_vec()) != targets;
+        }
+        let list_blocked = |shape: &Shape| {
+            let receivers =
+                |from| self.filter_nodes(|to| from != to && shape.blocks_link(LinkId::new(from, to)));
+            self.list_all_nodes().into_iter().map(receivers).collect()
+        };
+        let blocked = partition.map(list_blocked).unwrap_or_default();
+        let (at, action, targets) = (self.core.now, action.clone(), targets.to_vec());
+        log.faults.push(InjectedFault { at, index, action, targets, lasts, blocked });
+        self.core.injections = Some(log);
+    }
+
     /// Faults with random targets never damage more disks than the protocol tolerates.
     fn select_disks_to_damage(&mut self, target: &Target, fault: u32) -> Vec<NodeId> {
         let selection = if let Target::Role { target, .. } = target { &**target } else { target };
@@ -159,8 +189,12 @@ impl<P: Process, C> World<P, C> {
             return self.select_fault_targets(target, fault);
         }
         let candidates = self.filter_nodes(|node| self.tolerates_disk_damage(node));
-        let mut targets = self.choose_targets_from_candidates(candidates, target, fault);
-        // The limit on damaged disks applies to all selected disks together.
+        let targets = self.choose_targets_from_candidates(candidates, target, fault);
+        self.limit_damaged_disks(targets)
+    }
+
+    /// The limit on damaged disks applies to all `targets` together.
+    fn limit_damaged_disks(&mut self, mut targets: Vec<NodeId>) -> Vec<NodeId> {
         let before = self.core.damaged_disks.clone();
         targets.retain(|node| {
             let is_admitted = self.tolerates_disk_damage(*node);

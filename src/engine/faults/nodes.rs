@@ -125,6 +125,7 @@ impl<P: Process, C> World<P, C> {
     pub(super) fn continue_crash_sequence<O: Observer<P>>(&mut self, sequence: u32, observer: &mut O) {
         let CrashSequence { fault, targets, step } = &mut self.schedule.sequences[sequence as usize];
         let Fault { action, lasts, max_down, .. } = &self.schedule.faults[*fault as usize];
+        let index = *fault;
         let limit = max_down.map(|max_down| (max_down, action.target().cloned()));
         let mut draws = self.core.decisions.random_stream(RandomStreamId::Nemesis(*fault));
         let lasts = lasts.as_ref().map_or(SimDuration::ZERO, |lasts| lasts.sample(&mut draws));
@@ -143,6 +144,9 @@ impl<P: Process, C> World<P, C> {
         }
         if let Some((max_down, target)) = limit {
             self.limit_unavailable_nodes(max_down, target.as_ref(), &mut crashing);
+        }
+        if !crashing.is_empty() {
+            self.log_injection(index, (&Action::Crash(Target::All), &crashing, Some(lasts)), None);
         }
         let before = self.core.counters.crashes;
         crashing.iter().for_each(|node| self.crash_node(*node, Some(lasts), observer));

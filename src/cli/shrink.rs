@@ -1,0 +1,249 @@
+//! `atropos shrink`: writes a small scenario that fails for the same reason as a seed, and reports why it fails.
+
+use std::fs;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::json;
+
+use super::execution::{format_trace_line, report_nondeterminism};
+use super::output::{find_program_name, quote_file_name};
+use super::run_options::parse_simulated_time;
+use super::scenario_file::{self, ReferencedFiles};
+use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
+use crate::base::{Digest, ForkedSeed, SimTime};
+use crate::report::FileBatch;
+use crate::report::palette::{FAINT, style_text};
+use crate::run::{Outcome, TraceLine, Watcher};
+use crate::scenario::{Diagnostics, ProtocolSpec, Reader, Scenario, Source};
+use crate::shrink::{self, Environment, MAX_WORK, Progress, ShrunkScenario};
+use crate::sweep::{
+    EventDigestRecorder, Interrupt, Stopwatch, count_available_threads, run_guarded, run_twice,
+};
+use crate::timeline::{PageNotes, Timeline};
+
+const SCENARIO: &str = "scenario.toml";
+
+/// Find a small scenario that fails for the same reason as a failing seed
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  atropos shrink hunt/raft --set 'bugs=[\"raft/amnesia\"]' --seed 0x2a
+  atropos shrink my-swarm.toml --seed 0x2a --for 30s")]
+pub(super) struct ShrinkArguments {
+    /// Scenario file, or the name of a shipped scenario such as hunt/raft
+    #[arg(value_name = "SCENARIO")]
+    scenario: String,
+    /// Failing seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the scenario]
+    #[arg(long, value_name = "N")]
+    seed: Option<ForkedSeed>,
+    /// Override a value of the scenario, as in network.loss=0.05. Can be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Stop the search after this much real time, such as 30s, and keep the smallest scenario so far
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_simulated_time)]
+    time: Option<SimTime>,
+    /// Limit the search to N million simulated events. A higher limit can find a smaller scenario
+    #[arg(long, value_name = "N", default_value_t = MAX_WORK / MILLION)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=MILLION))]
+    effort: u64,
+    /// Print the report as one JSON object
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Write results to DIR/SCENARIO/shrunk-SEED/
+    #[arg(long, value_name = "DIR", default_value = results_folder::DEFAULT)]
+    out: PathBuf,
+    /// Number of threads [default: number of cores]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    threads: Option<u16>,
+}
+
+const MILLION: u64 = 1_000_000;
+
+pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContext) -> Result<()> {
+    let (scenario, files) =
+        scenario_file::load_scenario_and_files(session.protocols, &args.scenario, &args.set)?;
+    session.interrupt.listen_for_signals()?;
+    let seed = args.seed.clone().unwrap_or_else(|| scenario.forked_seed());
+    let scenario = scenario.with_forks(&seed);
+    let results = results_folder::prepare_results_folder(&args.out, &scenario, session);
+    let folder = results.join(format!("shrunk-{seed}"));
+    let watch = Stopwatch::start();
+    let Some(outcome) = reproduce_failure(&scenario, &seed, &results, session)? else {
+        session.exit_code = ExitCode::Mismatch;
+        return Ok(());
+    };
+    // A folder that cannot be written must not waste the search.
+    let mut batch = FileBatch::new(&folder)?;
+    let mut scenario_file = batch.open(SCENARIO)?;
+    let shrunk = search_with_progress(args, (&scenario, &files), &outcome, watch, session)?;
+    let small = read_variant(session.protocols, &scenario.name, &files, &shrunk.text)
+        .map_err(CommandError::Scenario)?;
+    let run = run_guarded(session.runner, &small, small.seed, &mut (), &Interrupt::default())?;
+    let text = copy_referenced_files(shrunk.text.clone(), &files, &mut batch)?;
+    let written = scenario_file.write_all(text.as_bytes()).and_then(|()| scenario_file.flush());
+    written.map_err(|error| batch.create_file_error(SCENARIO, error))?;
+    let timeline = Timeline::record_again(session.runner, &small, &run, &|| true);
+    let explanation = timeline.explain_failure(&run);
+    let notes = PageNotes { sections: shrunk.list_findings(), failure_share: shrunk.list_failure_shares() };
+    batch.write(results_folder::TIMELINE, |file| {
+        file.write_all(timeline.render_page(&run, &notes).as_bytes())
+    })?;
+    let path = folder.join(SCENARIO);
+    let mut report = json!({
+        "scenario": scenario.name,
+        "seed": seed.to_string(),
+        "check": run.violation().map(|check| check.name),
+        "detail": run.violation().and_then(|check| check.detail.as_ref()),
+        "original": shrunk.original_size,
+        "shrunk": shrunk.size,
+        "digest": run.digest.to_string(),
+        "explicit_faults": shrunk.has_explicit_faults,
+        "removed_kinds": shrunk.removed_kinds,
+        "ablation": shrunk.ablation,
+        "explanation": explanation,
+        "runs": shrunk.runs,
+    });
+    batch.write("shrink.json", |file| writeln!(file, "{report:#}"))?;
+    batch.save_files()?;
+    session.exit_code = ExitCode::Success;
+    let seconds = watch.elapsed_seconds();
+    if args.json {
+        (report["file"], report["wall_seconds"]) = (path.to_string_lossy().into(), seconds.into());
+        session.write_json(&report)?;
+    }
+    let details = if session.quiet { String::new() } else { shrunk.format_report(&explanation, seconds) };
+    let command = format!("{} run {}", find_program_name(), quote_file_name(&path.to_string_lossy()));
+    let page = folder.join(results_folder::TIMELINE).display().to_string();
+    let out = session.choose_output_stream();
+    out.write_all(details.as_bytes())?;
+    for (label, text) in
+        [("scenario  ", path.display().to_string()), ("timeline  ", page), ("run       ", command)]
+    {
+        writeln!(out, "{}{text}", style_text(FAINT, label))?;
+    }
+    Ok(())
+}
+
+fn search_with_progress(
+    args: &ShrinkArguments,
+    (scenario, files): (&Scenario, &ReferencedFiles),
+    outcome: &Outcome,
+    watch: Stopwatch,
+    session: &CommandContext,
+) -> Result<ShrunkScenario> {
+    let (protocols, max_work) = (session.protocols, args.effort * MILLION);
+    let bar = if session.quiet { ProgressBar::hidden() } else { ProgressBar::new(max_work) };
+    bar.set_style(
+        ProgressStyle::with_template("{wide_bar} {msg}").unwrap_or_else(|_| ProgressStyle::default_bar()),
+    );
+    let environment = Environment {
+        runner: session.runner,
+        read: &|text| read_variant(protocols, &scenario.name, files, text).ok(),
+        threads: args.threads.map_or_else(count_available_threads, usize::from),
+        max_work,
+        interrupt: &session.interrupt,
+        is_time_over: &|| args.time.is_some_and(|time| watch.elapsed_seconds() >= time.as_secs_f64()),
+        report_progress: &|Progress { runs, work, size }| {
+            bar.set_position(work);
+            bar.set_message(format!("{runs} runs; smallest: {size}"));
+        },
+    };
+    let shrunk = shrink::shrink(scenario, outcome, &environment);
+    bar.finish_and_clear();
+    shrunk.ok_or_else(|| match session.interrupt.is_interrupted() {
+        true => CommandError::Interrupted,
+        false => "the failure disappears when the settings of the seed are written as a scenario file"
+            .to_owned()
+            .into(),
+    })
+}
+
+fn read_variant(
+    protocols: &[ProtocolSpec],
+    name: &str,
+    files: &ReferencedFiles,
+    text: &str,
+) -> Result<Scenario, Diagnostics> {
+    let open =
+        |name: &str, _: &str| files.get(name).cloned().ok_or_else(|| "there is no such file".to_owned());
+    let source = Source { path: SCENARIO, name: name.to_owned(), text: text.as_bytes() };
+    Reader::new(protocols).opener(&open).read(source)
+}
+
+/// Copies the files that `text` refers to, such as a latency matrix. Returns the text with the names of the copies.
+fn copy_referenced_files(mut text: String, files: &ReferencedFiles, batch: &mut FileBatch) -> Result<String> {
+    for (number, (name, file)) in files.iter().enumerate() {
+        let quoted = format!("{name:?}");
+        if text.contains(&quoted) {
+            // Files from different folders can have the same name.
+            let copy = format!("{number}-{}", Path::new(name).file_name().unwrap_or_default().display());
+            batch.write(&copy, |out| out.write_all(&file.text))?;
+            text = text.replace(&quoted, &format!("{copy:?}"));
+        }
+    }
+    Ok(text)
+}
+
+/// Returns `None` if the run differs from a second run, or from a recorded run in the folder `results`. The function
+/// then prints the first event that differs.
+fn reproduce_failure(
+    scenario: &Scenario,
+    seed: &ForkedSeed,
+    results: &Path,
+    session: &mut CommandContext,
+) -> Result<Option<Outcome>> {
+    let (outcome, difference) = run_twice(session.runner, scenario, seed.seed, &session.interrupt)?;
+    if let Some(difference) = difference {
+        writeln!(session.err, "Seed {seed} cannot be shrunk, because the protocol is not deterministic.")?;
+        report_nondeterminism(&difference, session.err)?;
+        return Ok(None);
+    }
+    if outcome.violation().is_some() {
+        return Ok(Some(outcome));
+    }
+    let folder = results.join(seed.to_string());
+    let earlier = results_folder::read_earlier_run(&folder, scenario);
+    let verdict = format!("seed {seed} does not fail: its verdict is `{}`", outcome.verdict);
+    if earlier.note.is_some() {
+        let hint = format!("the run in {} had other settings; repeat its `--set` options", folder.display());
+        return Err(format!("{verdict}\n{hint}").into());
+    }
+    if earlier.digest.is_none_or(|digest| digest == outcome.digest.to_string()) {
+        return Err(format!("{verdict}\n`atropos sweep` finds failing seeds").into());
+    }
+    let trail = fs::read(folder.join(results_folder::TRAIL)).unwrap_or_default();
+    let mut finder = DifferenceFinder { recorder: EventDigestRecorder::new(trail), lines: Vec::new() };
+    run_guarded(session.runner, scenario, seed.seed, &mut finder, &session.interrupt)?;
+    writeln!(session.err, "The {verdict}. The program has changed since the run in {}.", folder.display())?;
+    if let Some(event) = finder.recorder.find_first_different_event() {
+        writeln!(session.err, "The first event that differs is event {event}:")?;
+        let mut lines = finder.lines.iter().filter(|line| line.event == event);
+        lines.try_for_each(|line| writeln!(session.err, "{}", format_trace_line(line)))?;
+    }
+    Ok(None)
+}
+
+/// Ends a run at the first event that differs from a recorded run.
+struct DifferenceFinder {
+    recorder: EventDigestRecorder,
+    /// The trace of the latest event.
+    lines: Vec<TraceLine>,
+}
+
+impl Watcher for DifferenceFinder {
+    fn traces(&self) -> bool {
+        true
+    }
+
+    fn on_line(&mut self, line: TraceLine) {
+        self.lines.retain(|earlier| earlier.event == line.event);
+        self.lines.push(line);
+    }
+
+    fn on_event(&mut self, digest: Digest) -> bool {
+        self.recorder.on_event(digest) && self.recorder.has_equal_events()
+    }
+}

@@ -1,0 +1,63 @@
+//! Records the faults and messages of a run, so that explicit faults can replace its random ones.
+
+use crate::base::{LinkId, NodeId, SimDuration, SimTime};
+use crate::faults::Action;
+use crate::network::{Delivery, Loss, SentMessage};
+
+/// The faults that a run injected, and the messages that it sent.
+#[derive(Clone, Debug, Default)]
+pub struct InjectionLog {
+    pub(crate) faults: Vec<InjectedFault>,
+    /// The list omits messages that a partition blocked when they were sent.
+    pub(crate) messages: Vec<RoutedMessage>,
+    /// True if a fault with fixed targets damaged more disks than the protocol tolerates.
+    pub(crate) exceeds_disk_limit: bool,
+}
+
+impl InjectionLog {
+    /// The shrinker makes messages explicit only in runs that are much shorter.
+    const MAX_MESSAGES: usize = 1 << 20;
+
+    #[cold]
+    pub(super) fn add_message(&mut self, sent: SentMessage, kind: &'static str, delivery: &Delivery) {
+        let loss = delivery.loss.or(delivery.first.corrupted.map(|(_, why)| why));
+        let latency = loss.map_or_else(|| Ok(delivery.first.at.since(sent.now)), Err);
+        let is_duplicated = delivery.is_duplicated;
+        let is_duplicated_by_degrade = delivery.second.is_some() && !is_duplicated;
+        if self.messages.len() < Self::MAX_MESSAGES {
+            self.messages.push(RoutedMessage {
+                sent: sent.now,
+                link: sent.link,
+                kind,
+                latency,
+                is_duplicated,
+                is_duplicated_by_degrade,
+            });
+        }
+    }
+}
+
+/// One occurrence of a fault. Each crash of a crash loop or rolling restart is an occurrence of its own.
+#[derive(Clone, Debug)]
+pub(crate) struct InjectedFault {
+    pub(crate) at: SimTime,
+    /// Index of the fault in the schedule.
+    pub(crate) index: u32,
+    /// The senders and receivers in the action are node ids.
+    pub(crate) action: Action,
+    pub(crate) targets: Vec<NodeId>,
+    pub(crate) lasts: Option<SimDuration>,
+    /// For a partition, `blocked[i]` lists the nodes that node `i` cannot reach.
+    pub(crate) blocked: Vec<Vec<NodeId>>,
+}
+
+/// What the network did with a message, before any `drop`, `delay` or `duplicate` fault.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RoutedMessage {
+    pub(crate) sent: SimTime,
+    pub(crate) link: LinkId,
+    pub(crate) kind: &'static str,
+    pub(crate) latency: Result<SimDuration, Loss>,
+    pub(crate) is_duplicated: bool,
+    pub(crate) is_duplicated_by_degrade: bool,
+}

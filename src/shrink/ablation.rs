@@ -1,0 +1,97 @@
+//! Measures what a failure depends on: its faults, its seed, and the random choices after each point in time.
+
+use std::io;
+
+use serde::Serialize;
+
+use super::describe::describe_fault;
+use super::draft::FAULTS;
+use super::edits::Edit;
+use super::search::{Case, Search};
+use crate::base::{Fork, ForkedSeed, Seed, SimTime};
+use crate::scenario::Scenario;
+use crate::sweep::in_order;
+
+/// The search uses only lower seeds, so it has not selected the scenario for these seeds.
+const FIRST_SEED: u64 = 1 << 40;
+pub(crate) const OTHER_SEEDS: u64 = 100;
+/// Limits the events of all futures of one run.
+const MAX_EVENTS_OF_FUTURES: u64 = 10_000_000;
+const FORK_TIMES: u64 = 20;
+
+#[derive(Clone, PartialEq, Debug, Serialize)]
+pub(crate) struct Ablation {
+    /// Number of the [`OTHER_SEEDS`] with which the shrunk scenario fails for the same reason.
+    pub(crate) failing_seeds: u64,
+    pub(crate) faults: Vec<FaultAblation>,
+    pub(crate) futures: Vec<FailingFutures>,
+    pub(crate) original_futures: Vec<FailingFutures>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub(crate) struct FaultAblation {
+    pub(crate) fault: String,
+    /// True if the run no longer fails for the same reason without the fault.
+    pub(crate) needed: bool,
+}
+
+/// The runs that equal the failing run until the time `at`, and then continue with new seeds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+pub(crate) struct FailingFutures {
+    #[serde(rename = "at_ns", serialize_with = "serialize_time")]
+    pub(crate) at: SimTime,
+    pub(crate) runs: u64,
+    pub(crate) failing: u64,
+}
+
+fn serialize_time<S: serde::Serializer>(time: &SimTime, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_u64(time.as_ns())
+}
+
+impl Ablation {
+    /// Returns `None` if the measurement was interrupted.
+    pub(super) fn measure(search: &mut Search<'_>, original: &Case, shrunk: &Case) -> Option<Self> {
+        let tables = shrunk.draft.tables.iter().enumerate().filter(|(_, table)| table.header == FAULTS);
+        let faults = tables.map(|(index, table)| {
+            let without = Edit::RemoveTables(vec![index]).apply(&shrunk.draft);
+            let needed = search.reproduce(&without, &shrunk.seed).is_none();
+            FaultAblation { fault: describe_fault(&table.settings), needed }
+        });
+        let faults = faults.collect();
+        let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS).map(|i| Seed(FIRST_SEED + i).into()).collect();
+        Some(Ablation {
+            faults,
+            failing_seeds: count_failures(search, &shrunk.scenario, &other_seeds)?,
+            futures: measure_futures(search, shrunk)?,
+            original_futures: measure_futures(search, original)?,
+        })
+    }
+}
+
+fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFutures>> {
+    let end = case.violation.at.unwrap_or(case.ended).as_ns();
+    // A run that does not fail continues until its duration.
+    let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
+    let events = case.size.events.saturating_mul(growth).max(1);
+    let runs = (MAX_EVENTS_OF_FUTURES / FORK_TIMES / events).clamp(5, 50);
+    let measure = |step: u64| {
+        let at =
+            SimTime::from_ns((u128::from(end) * u128::from(step) / u128::from(FORK_TIMES)).max(1) as u64);
+        let earlier: Vec<Fork> = case.seed.forks.iter().copied().filter(|fork| fork.at < at).collect();
+        let fork = |i| [&earlier[..], &[Fork { at, seed: Seed(FIRST_SEED + i) }]].concat();
+        let seeds: Vec<ForkedSeed> = (0..runs).map(|i| ForkedSeed::new(case.seed.seed, &fork(i))).collect();
+        Some(FailingFutures { at, runs, failing: count_failures(search, &case.scenario, &seeds)? })
+    };
+    (0..=FORK_TIMES).map(measure).collect()
+}
+
+fn count_failures(search: &Search<'_>, scenario: &Scenario, seeds: &[ForkedSeed]) -> Option<u64> {
+    let fails = |i: u64| Some(search.has_same_reason(&search.run(scenario, &seeds[i as usize], u64::MAX)?));
+    let mut failures = 0;
+    let count = |_, fails: Option<bool>| {
+        failures += u64::from(fails.ok_or(io::ErrorKind::Interrupted)?);
+        Ok::<_, io::Error>(())
+    };
+    in_order(seeds.len() as u64, search.environment.threads, fails, count).ok()?;
+    Some(failures)
+}

@@ -1,0 +1,106 @@
+//! A scenario file that the shrinker can edit.
+
+use std::fmt::Write as _;
+
+use crate::base::keys::{SettingValue, Settings};
+use crate::base::{ForkedSeed, SimDuration};
+use crate::scenario::{Scenario, SectionSettings};
+
+pub(super) const TOP: &str = "";
+pub(super) const FAULTS: &str = "[[faults]]";
+
+/// The tables of a scenario without swarm testing, presets and base files. A draft may be invalid.
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Draft {
+    /// The first table contains the keys above all sections.
+    pub(super) tables: Vec<SectionSettings>,
+}
+
+impl Draft {
+    /// Keeps only the keys that the scenario sets, and only the sections that influence a single run.
+    pub(super) fn new(scenario: &Scenario) -> Self {
+        let mut draft = Draft { tables: Vec::new() };
+        draft.section_mut(TOP);
+        for table in &scenario.tables {
+            let SectionSettings { header, settings: all } = table;
+            if header.contains("[expect]") || header == "[compare]" {
+                continue;
+            }
+            if header.starts_with("[[") {
+                draft.tables.push(SectionSettings { header: header.clone(), settings: Settings::default() });
+            }
+            for (key, value) in table.list_merged_settings().filter(|(key, _)| all.is_set_by_scenario(key)) {
+                draft.section_mut(header).insert_setting(key, value.clone());
+            }
+        }
+        ["description", "seed"].iter().for_each(|key| draft.section_mut(TOP).remove_setting(key));
+        draft
+    }
+
+    /// Returns the last table with this header, and adds the table if it is missing.
+    pub(super) fn section_mut(&mut self, header: &str) -> &mut Settings {
+        let index = self.tables.iter().rposition(|table| table.header == header).unwrap_or_else(|| {
+            self.tables.push(SectionSettings { header: header.to_owned(), settings: Settings::default() });
+            self.tables.len() - 1
+        });
+        &mut self.tables[index].settings
+    }
+
+    pub(super) fn list_faults(&self) -> impl Iterator<Item = &Settings> {
+        self.tables.iter().filter(|table| table.header == FAULTS).map(|table| &table.settings)
+    }
+
+    pub(super) fn add_fault(&mut self, settings: Settings) {
+        self.tables.push(SectionSettings { header: FAULTS.to_owned(), settings });
+    }
+
+    pub(super) fn retain_faults(&mut self, keep: impl Fn(&Settings) -> bool) {
+        self.tables.retain(|table| table.header != FAULTS || keep(&table.settings));
+    }
+
+    pub(super) fn set_duration(&mut self, duration: SimDuration) {
+        self.section_mut(TOP).insert_setting("duration", SettingValue::Duration(duration));
+        self.retain_faults(|fault| fault.duration("at").is_none_or(|at| at < duration));
+    }
+
+    /// Adds the keys that a finished scenario file needs to reproduce a failure of `check`.
+    pub(super) fn complete(mut self, seed: &ForkedSeed, check: &str, description: String) -> Self {
+        self.section_mut(TOP).insert_setting("description", SettingValue::Text(description));
+        self.section_mut(TOP).insert_setting("seed", seed.into());
+        let expect = self.section_mut("[expect]");
+        expect.insert_setting("verdict", SettingValue::Text("invalid".to_owned()));
+        expect.insert_setting("check", SettingValue::Text(check.to_owned()));
+        self
+    }
+
+    pub(super) fn to_toml(&self) -> String {
+        const FIRST_KEYS: [&str; 8] =
+            ["description", "protocol", "verdict", "kind", "command", "message", "target", "at"];
+        let rank = |key: &str| FIRST_KEYS.iter().position(|first| *first == key).unwrap_or(FIRST_KEYS.len());
+        let mut tables: Vec<&SectionSettings> = self.tables.iter().collect();
+        tables.sort_by_key(|table| (table.header == "[expect]", table.header == FAULTS));
+        let mut text = String::new();
+        for SectionSettings { header, settings } in tables {
+            let mut entries: Vec<_> = settings.iter().collect();
+            entries.sort_by_key(|(key, _)| rank(key));
+            if header != TOP && !entries.is_empty() {
+                let _ = write!(text, "\n{header}\n");
+            }
+            for (key, value) in entries {
+                let _ = match value {
+                    // Unlike Rust's escapes, those of JSON are valid in TOML.
+                    SettingValue::Text(value) => {
+                        writeln!(text, "{key} = {}", serde_json::Value::from(&**value))
+                    }
+                    value => writeln!(text, "{key} = {value}"),
+                };
+            }
+        }
+        text
+    }
+}
+
+/// Returns true if the fault occurs once, at a fixed time.
+pub(super) fn is_explicit(fault: &Settings) -> bool {
+    !fault.has_key("every") && !fault.has_key("when")
+}

@@ -1,0 +1,392 @@
+//! Runs variants of a failing scenario on all cores, and keeps each smaller variant that fails for the same reason.
+//!
+//! Almost every edit changes the rest of the run, so a variant often passes only because its timing changed.
+//! The search therefore also tries each variant with new seeds, and with slightly different times of its faults.
+
+use std::io;
+
+use serde::Serialize;
+
+use super::draft::{Draft, is_explicit};
+use super::edits::{Edit, perturb_faults};
+use super::explicit::remove_rejected_faults;
+use super::{Environment, Progress};
+use crate::base::keys::{SettingValue, Settings, Target};
+use crate::base::{Digest, ForkedSeed, Latency, Seed, SimTime};
+use crate::engine::InjectionLog;
+use crate::run::{CheckResult, FaultOccurrence, Outcome, Watcher};
+use crate::scenario::Scenario;
+use crate::sweep::{Interrupt, in_order_with_window, remove_details_from_reason, run_guarded};
+
+/// A draft and a seed with which the draft fails.
+#[derive(Clone, Debug)]
+pub(super) struct Case {
+    pub(super) draft: Draft,
+    pub(super) scenario: Scenario,
+    pub(super) seed: ForkedSeed,
+    pub(super) violation: CheckResult,
+    pub(super) digest: Digest,
+    pub(super) ended: SimTime,
+    pub(super) size: RunSize,
+    /// The search minimizes the cost.
+    pub(super) cost: f64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+pub(crate) struct RunSize {
+    /// Each occurrence of a fault counts, and so does each message that is lost, duplicated or reordered at random.
+    pub(crate) faults: u64,
+    pub(crate) operations: u64,
+    pub(crate) events: u64,
+    pub(crate) nodes: u32,
+    pub(crate) clients: u32,
+}
+
+impl RunSize {
+    pub(super) fn new(scenario: &Scenario, outcome: &Outcome) -> Self {
+        let counters = &outcome.counters;
+        let lost = counters.messages_lost + counters.messages_lost_in_bursts + counters.messages_corrupted;
+        let by_chance = lost + counters.messages_duplicated + counters.messages_reordered;
+        // The replacement of a disk includes a crash.
+        let is_part = |pair: &&[FaultOccurrence]| {
+            (pair[0].kind, pair[1].kind, pair[0].at) == ("replace", "crash", pair[1].at)
+        };
+        let injected = outcome.strikes.len() - outcome.strikes.windows(2).filter(is_part).count();
+        RunSize {
+            faults: injected as u64 + by_chance,
+            operations: outcome.operations.total(),
+            events: counters.events,
+            nodes: scenario.nodes,
+            clients: scenario.clients.clients,
+        }
+    }
+}
+
+impl Case {
+    fn new(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> Option<Self> {
+        let size = RunSize::new(scenario, outcome);
+        let seed = outcome.forked_seed();
+        Some(Case {
+            cost: calculate_cost(draft, scenario, outcome),
+            violation: outcome.violation()?.clone(),
+            draft: draft.clone(),
+            scenario: scenario.with_forks(&seed).into_owned(),
+            seed,
+            digest: outcome.digest,
+            ended: outcome.ended,
+            size,
+        })
+    }
+}
+
+/// Estimates the effort of understanding a run. With logarithms, half as many faults are the same gain at any size.
+fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> f64 {
+    let log = |count: u64| libm::log(count as f64);
+    let RunSize { faults, operations, events, nodes, clients } = RunSize::new(scenario, outcome);
+    let counters = &outcome.counters;
+    let affected_messages =
+        counters.messages_dropped + counters.messages_delayed + counters.messages_repeated;
+    let is_random = |latency: &Latency| f64::from(!matches!(latency, Latency::Constant(_)));
+    let targets = |fault: &Settings| match fault.target("target") {
+        Some(Target::Nodes(nodes)) => nodes.len(),
+        _ => 1,
+    };
+    let declared: usize = draft.list_faults().map(targets).sum();
+    2.0 * log(1 + (faults + counters.messages_degraded).max(declared as u64))
+        + log(4 + operations)
+        + 0.5 * log(1 + events)
+        + 0.5 * log(nodes.into())
+        + 0.2 * log(1 + u64::from(clients))
+        + 0.1 * log(u64::from(scenario.clients.keys).max(1))
+        + 0.1 * log(1 + affected_messages)
+        + 0.05 * log(1 + outcome.ended.as_ns())
+        + 1.5 * is_random(&scenario.network.links.latency)
+        + 0.5 * is_random(&scenario.disk.sync)
+        + 0.2 * outcome.forks.len() as f64
+        + 0.002 * draft.to_toml().len() as f64
+}
+
+/// Two failures have the same reason if the same check fails, and its messages differ only in numbers.
+pub(super) fn find_reason(violation: &CheckResult) -> String {
+    let detail = violation.detail.as_deref().unwrap_or_default();
+    remove_details_from_reason(&format!("{}: {detail}", violation.name))
+}
+
+/// The start of a run costs about as much time as this number of events.
+const EVENTS_PER_START: u64 = 300;
+/// Smaller gains are not worth another pass over all edits.
+const MIN_GAIN: f64 = 0.001;
+
+pub(super) struct Search<'a> {
+    pub(super) environment: &'a Environment<'a>,
+    pub(super) interrupt: Interrupt,
+    reason: String,
+    /// True if the original run passes without its planted bugs. All variants must then pass without them too.
+    has_control: bool,
+    exceeds_disk_limit: bool,
+    pub(super) runs: u64,
+    /// The events of all runs so far. Unlike time, this measure is the same for all machines and thread counts.
+    pub(super) work: u64,
+    next_seed: u64,
+    /// The cases that the search has improved on, as long as their faults were random.
+    random_cases: Vec<Case>,
+}
+
+/// The result of one task of the search.
+#[derive(Default)]
+struct Trial {
+    runs: u64,
+    work: u64,
+    found: Option<Case>,
+}
+
+/// Ends a pass over tasks.
+struct Done;
+
+impl From<io::Error> for Done {
+    fn from(_: io::Error) -> Self {
+        Done
+    }
+}
+
+impl<'a> Search<'a> {
+    pub(super) fn new(
+        environment: &'a Environment<'a>,
+        scenario: &Scenario,
+        outcome: &Outcome,
+    ) -> Option<Self> {
+        let mut search = Search {
+            environment,
+            interrupt: environment.interrupt.clone(),
+            reason: find_reason(outcome.violation()?),
+            has_control: false,
+            exceeds_disk_limit: false,
+            runs: 0,
+            work: 0,
+            next_seed: 0,
+            random_cases: Vec::new(),
+        };
+        let seed = outcome.forked_seed();
+        search.has_control =
+            !scenario.bugs.is_empty() && search.passes_without_bugs(scenario, &seed, u64::MAX);
+        search.exceeds_disk_limit = search.record_injections(scenario, &seed).exceeds_disk_limit;
+        Some(search)
+    }
+
+    /// Returns `None` if the run was interrupted. A run with more than `max_events` events ends early.
+    pub(super) fn run(&self, scenario: &Scenario, seed: &ForkedSeed, max_events: u64) -> Option<Outcome> {
+        let (runner, scenario) = (self.environment.runner, scenario.with_forks(seed));
+        run_guarded(runner, &scenario, seed.seed, &mut EventLimit { left: max_events }, &self.interrupt).ok()
+    }
+
+    pub(super) fn has_same_reason(&self, outcome: &Outcome) -> bool {
+        outcome.violation().is_some_and(|violation| find_reason(violation) == self.reason)
+    }
+
+    pub(super) fn record_injections(&self, scenario: &Scenario, seed: &ForkedSeed) -> InjectionLog {
+        let scenario = Scenario { records_injections: true, ..scenario.clone() };
+        self.run(&scenario, seed, u64::MAX).map(|outcome| outcome.injections).unwrap_or_default()
+    }
+
+    fn passes_without_bugs(&self, scenario: &Scenario, seed: &ForkedSeed, max_events: u64) -> bool {
+        let correct = Scenario { bugs: Vec::new(), ..scenario.clone() };
+        self.run(&correct, seed, max_events).is_some_and(|outcome| outcome.violation().is_none())
+    }
+
+    /// Returns the case if `draft` fails with `seed` for the original reason, whatever its cost.
+    pub(super) fn reproduce(&mut self, draft: &Draft, seed: &ForkedSeed) -> Option<Case> {
+        let trial = self.try_seeds(draft, std::slice::from_ref(seed), u64::MAX, |_| true);
+        (self.runs, self.work) = (self.runs + trial.runs, self.work + trial.work);
+        trial.found
+    }
+
+    /// Returns the first of `seeds` with which `draft` fails for the original reason, and which `accepts` accepts.
+    fn try_seeds(
+        &self,
+        draft: &Draft,
+        seeds: &[ForkedSeed],
+        max_events: u64,
+        accepts: impl Fn(&Case) -> bool,
+    ) -> Trial {
+        let mut trial = Trial { work: EVENTS_PER_START, ..Trial::default() };
+        let Some(scenario) = (self.environment.read)(&draft.to_toml()) else { return trial };
+        for (index, seed) in seeds.iter().enumerate() {
+            if index > 0 && self.is_cancelled() {
+                break;
+            }
+            let Some(outcome) = self.run(&scenario, seed, max_events) else { break };
+            let events = outcome.counters.events;
+            (trial.runs, trial.work) = (trial.runs + 1, trial.work + events + EVENTS_PER_START);
+            let is_complete = events < max_events;
+            let case = (is_complete && self.has_same_reason(&outcome))
+                .then(|| Case::new(draft, &scenario, &outcome));
+            let Some(case) = case.flatten().filter(&accepts) else { continue };
+            let damages_disks = scenario.faults.iter().any(|fault| fault.action.damages_durable_data());
+            let checks_disks = damages_disks && !self.exceeds_disk_limit;
+            if !(checks_disks && self.record_injections(&scenario, seed).exceeds_disk_limit)
+                && (!self.has_control || self.passes_without_bugs(&scenario, seed, max_events))
+            {
+                trial.found = Some(case);
+                break;
+            }
+        }
+        trial
+    }
+
+    /// Tries each edit of `list_edits` once, and applies each edit that lowers the cost. An edit gets `new_seeds`
+    /// new seeds after the current one. The pass ends early when the total work reaches `max_work`.
+    pub(super) fn pass(
+        &mut self,
+        best: &mut Case,
+        list_edits: impl Fn(&Case) -> Vec<Edit>,
+        new_seeds: u64,
+        max_work: u64,
+    ) -> bool {
+        let (cost_before, mut position) = (best.cost, 0);
+        while !self.must_stop(max_work) {
+            let edits = list_edits(best);
+            let edits = edits.get(position..).unwrap_or_default();
+            let try_edit = |search: &Self, index: usize, first_seed: u64| {
+                search.try_edit(best, &edits[index], first_seed..first_seed + new_seeds)
+            };
+            let Some((index, smaller)) =
+                self.find_first(edits.len(), new_seeds, max_work, best.size, try_edit)
+            else {
+                break;
+            };
+            let earlier = std::mem::replace(best, smaller);
+            self.random_cases.extend(Some(earlier).filter(|case| !has_explicit_faults(&case.draft)));
+            position += index;
+        }
+        best.cost < cost_before
+    }
+
+    fn try_edit(&self, best: &Case, edit: &Edit, new_seeds: std::ops::Range<u64>) -> Trial {
+        // Without a control run, only an unchanged run proves that the edit did not cause the failure.
+        let must_keep_run = edit.changes_assumptions(&best.draft) && !self.has_control;
+        let draft = edit.apply(&best.draft);
+        let can_perturb = has_explicit_faults(&draft) && draft.list_faults().next().is_some();
+        let new_seeds = new_seeds.filter(|_| !must_keep_run).map(Seed);
+        let (perturbations, new_seeds): (Vec<Seed>, _) =
+            new_seeds.partition(|seed| can_perturb && seed.0 % 2 == 0);
+        let own_seed = (*edit != Edit::Nothing).then(|| best.seed.clone());
+        let seeds: Vec<ForkedSeed> =
+            own_seed.into_iter().chain(new_seeds.into_iter().map(Into::into)).collect();
+        let accepts =
+            |case: &Case| case.cost < best.cost - MIN_GAIN && (!must_keep_run || case.digest == best.digest);
+        let mut trial = self.try_seeds(&draft, &seeds, limit_events(best), accepts);
+        // Other times do not repair an invalid scenario.
+        let is_valid = trial.runs > 0 || seeds.is_empty();
+        for seed in perturbations {
+            if !is_valid || trial.found.is_some() || self.is_cancelled() {
+                break;
+            }
+            let own_seed = std::slice::from_ref(&best.seed);
+            let next = self.try_seeds(&perturb_faults(&draft, seed), own_seed, limit_events(best), accepts);
+            trial = Trial { runs: trial.runs + next.runs, work: trial.work + next.work, ..next };
+        }
+        trial
+    }
+
+    /// Makes the random choices of `best` explicit with `convert`. If the failure then disappears, the function tries
+    /// other failing seeds, and then the earlier, larger cases.
+    pub(super) fn convert(
+        &mut self,
+        best: &Case,
+        convert: impl Fn(&Draft, &InjectionLog) -> Draft + Sync,
+        max_work: u64,
+    ) -> Option<Case> {
+        const MAX_SEEDS: usize = 10_000;
+        self.ignore_earlier_interrupt();
+        let earlier = std::mem::take(&mut self.random_cases);
+        let try_conversion = |search: &Self, case: &Case| {
+            let converted = convert(&case.draft, &search.record_injections(&case.scenario, &case.seed));
+            let is_valid = |draft: &Draft| (search.environment.read)(&draft.to_toml()).is_some();
+            let converted = remove_rejected_faults(converted, is_valid);
+            search.try_seeds(&converted, std::slice::from_ref(&case.seed), u64::MAX, |_| true)
+        };
+        let try_seed = |search: &Self, _, seed: u64| {
+            let trial = search.try_seeds(&best.draft, &[Seed(seed).into()], limit_events(best), |_| true);
+            let Some(case) = &trial.found else { return trial };
+            let converted = try_conversion(search, case);
+            Trial { runs: trial.runs + converted.runs, work: 2 * trial.work + converted.work, ..converted }
+        };
+        try_conversion(self, best)
+            .found
+            .or_else(|| self.find_first(MAX_SEEDS, 1, max_work, best.size, try_seed).map(|(_, case)| case))
+            .or_else(|| earlier.iter().rev().find_map(|case| try_conversion(self, case).found))
+    }
+
+    /// After an interrupt, the search still needs a few runs to finish its scenario.
+    pub(super) fn ignore_earlier_interrupt(&mut self) {
+        if self.interrupt.is_interrupted() {
+            self.interrupt = Interrupt::default();
+        }
+    }
+
+    /// Runs `count` tasks in parallel, and returns the first task in their order that finds a case. Each task
+    /// receives its index, and the first of `seeds_per_task` unused seeds.
+    fn find_first(
+        &mut self,
+        count: usize,
+        seeds_per_task: u64,
+        max_work: u64,
+        size: RunSize,
+        task: impl Fn(&Self, usize, u64) -> Trial + Sync,
+    ) -> Option<(usize, Case)> {
+        let (mut runs, mut work, mut tasks, mut found) = (self.runs, self.work, 0, None);
+        let Environment { threads, report_progress, .. } = *self.environment;
+        let run_task = |index: u64| task(self, index as usize, self.next_seed + index * seeds_per_task);
+        let _ = in_order_with_window(count as u64, threads, 4 * threads, run_task, |index, trial: Trial| {
+            (runs, work, tasks) = (runs + trial.runs, work + trial.work, index + 1);
+            report_progress(Progress { runs, work, size });
+            found = trial.found.map(|case| (index as usize, case));
+            if found.is_some() || work >= max_work || self.is_cancelled() { Err(Done) } else { Ok(()) }
+        });
+        (self.runs, self.work, self.next_seed) = (runs, work, self.next_seed + tasks * seeds_per_task);
+        found
+    }
+
+    pub(super) fn must_stop(&self, max_work: u64) -> bool {
+        self.work >= max_work || self.is_cancelled()
+    }
+
+    /// Returns true after Ctrl-C, or when the time is over.
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.environment.interrupt.is_interrupted() || (self.environment.is_time_over)()
+    }
+}
+
+/// A longer run can be simpler if it has fewer faults, but rarely a much longer one.
+fn limit_events(best: &Case) -> u64 {
+    best.size.events + best.size.events / 2 + 300
+}
+
+/// Returns true if no fault of the draft has a random time.
+pub(super) fn has_explicit_faults(draft: &Draft) -> bool {
+    let is_fixed = |(_, value): (&str, &SettingValue)| match value {
+        SettingValue::Latency(latency) => matches!(latency, Latency::Constant(_)),
+        _ => true,
+    };
+    draft.list_faults().all(|fault| is_explicit(fault) && fault.iter().all(is_fixed))
+}
+
+struct EventLimit {
+    left: u64,
+}
+
+impl Watcher for EventLimit {
+    fn on_event(&mut self, _: Digest) -> bool {
+        self.left -= 1;
+        self.left > 0
+    }
+
+    fn describe_reached_limit(&self) -> Option<String> {
+        (self.left == 0).then(|| "the variant is longer than the smallest failing run".to_owned())
+    }
+
+    /// The history of a run that ended at the limit needs no check.
+    fn on_check_step(&mut self) -> bool {
+        self.left > 0
+    }
+}

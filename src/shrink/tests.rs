@@ -1,0 +1,159 @@
+use super::explicit::{
+    make_delays_explicit, make_faults_explicit, make_losses_explicit, remove_rejected_faults,
+};
+use super::*;
+use crate::base::Seed;
+use crate::engine::InjectionLog;
+use crate::registry;
+use crate::scenario::{self, Source};
+
+fn try_read(text: &str) -> Option<Scenario> {
+    scenario::read(
+        Source { path: "test.toml", name: "test".into(), text: text.as_bytes() },
+        &registry::specs(),
+    )
+    .ok()
+}
+
+fn run(text: &str, seed: u64) -> (Scenario, Outcome) {
+    let scenario = Scenario { records_injections: true, ..try_read(text).expect(text) };
+    let outcome = registry::run(&scenario, Seed(seed), &mut ());
+    (scenario, outcome)
+}
+
+/// The clients must see exactly the same operations, at the same times. Returns the converted draft of seed 0.
+fn assert_same_history(keys: &str, convert: impl Fn(&Draft, &InjectionLog) -> Draft) -> Draft {
+    let text = format!("protocol = 'raft'\nduration = '2s'\nclients.think = '50ms'\n{keys}");
+    let mut drafts = (0..4).map(|seed| {
+        let (scenario, outcome) = run(&text, seed);
+        let draft = convert(&Draft::new(&scenario), &outcome.injections);
+        assert!(has_explicit_faults(&draft) && draft.list_faults().count() > 0, "{}", draft.to_toml());
+        assert!(run(&draft.to_toml(), seed).1.history == outcome.history, "seed {seed} of {keys}");
+        draft
+    });
+    let first = drafts.next().unwrap();
+    drafts.for_each(drop);
+    first
+}
+
+#[test]
+fn explicit_faults_repeat_the_random_run() {
+    for fault in [
+        "kind = 'crash', target = 'leader'",
+        "kind = 'pause', target = 'minority'",
+        "kind = 'crash_loop', target = 'random', times = 2, up = '10ms'",
+        "kind = 'rolling_restart', up = '10ms'",
+        "kind = 'partition', isolate = 'next'",
+        "kind = 'partition', between = ['leader', 'random']",
+        "kind = 'partition', one_way_from = 'leader', one_way_to = { random = 3 }",
+        "kind = 'partition', random = 0.4",
+        "kind = 'partition', ring = 'all'",
+        "kind = 'slow_link', from = 'leader', by = '20ms'",
+        "kind = 'degrade', from = 'random', loss = 0.3",
+        "kind = 'stall_disk', target = 'random'",
+    ] {
+        let times = "every = { uniform = ['300ms', '600ms'] }, for = { uniform = ['10ms', '250ms'] }";
+        assert_same_history(&format!("faults = [{{ {fault}, {times} }}]"), make_faults_explicit);
+    }
+}
+
+/// A fault that moves by a nanosecond can change later latencies, so the test uses fixed ones.
+#[test]
+fn explicit_faults_repeat_most_runs_of_swarms() {
+    const SEEDS: u64 = 20;
+    let keys = "preset = 'hunt'
+duration = '8s'
+network.latency = '1ms'
+disk.sync = '1ms'
+clients.calm_share = 1.0";
+    for protocol in registry::specs() {
+        let swarm = try_read(&format!(
+            "protocol = '{}'
+{keys}",
+            protocol.name
+        ))
+        .unwrap();
+        let is_repeated = |seed: &u64| {
+            let draft = Draft::new(&create_scenario_for_seed(&swarm, Seed(*seed)));
+            let (_, random) = run(&draft.to_toml(), *seed);
+            let is_valid = |draft: &Draft| try_read(&draft.to_toml()).is_some();
+            let explicit = remove_rejected_faults(make_faults_explicit(&draft, &random.injections), is_valid);
+            run(&explicit.to_toml(), *seed).1.operations == random.operations
+        };
+        let repeated = (0..SEEDS).filter(is_repeated).count() as u64;
+        assert!(repeated >= SEEDS * 3 / 4, "{}: {repeated} of {SEEDS}", protocol.name);
+    }
+}
+
+#[test]
+fn explicit_fault_follows_its_critical_moment() {
+    let fault = "faults = [{ kind = 'crash', target = 'itself', when = { moment = 'elected', nth = 1 }, for = '9ms' }]";
+    assert_same_history(fault, make_faults_explicit);
+}
+
+#[test]
+fn drop_faults_repeat_random_losses() {
+    let draft = assert_same_history("network.loss = 0.05", make_losses_explicit);
+    assert!(!draft.to_toml().contains("loss"));
+}
+
+#[test]
+fn delay_faults_repeat_random_latencies() {
+    let min = SimDuration::from_us(500);
+    let draft = assert_same_history("nodes = 2\nclients.count = 1", |draft, log| {
+        make_delays_explicit(draft, log, min, min)
+    });
+    assert!(draft.to_toml().contains("latency = \"500us\""));
+}
+
+#[test]
+fn log_reports_too_many_damaged_disks() {
+    for (nodes, is_too_many) in [("[0]", false), ("[0, 1]", true)] {
+        let fault = format!("faults = [{{ kind = 'replace', target = {nodes}, at = '1s' }}]");
+        let (_, outcome) = run(&format!("protocol = 'paxos'\nnodes = 3\nduration = '2s'\n{fault}"), 0);
+        assert_eq!(outcome.injections.exceeds_disk_limit, is_too_many);
+    }
+}
+
+/// Shrinks the first failing seed. The search is interrupted after `max_runs` runs.
+fn shrink_first_failure(text: &str, max_runs: u64) -> ShrunkScenario {
+    let scenario = try_read(text).expect(text);
+    let mut outcomes = (0..100).map(|seed| registry::run(&scenario, Seed(seed), &mut ()));
+    let outcome = outcomes.find(|outcome| outcome.violation().is_some()).unwrap();
+    let interrupt = Interrupt::default();
+    let environment = Environment {
+        runner: &registry::run,
+        read: &try_read,
+        threads: 2,
+        max_work: 500_000,
+        interrupt: &interrupt,
+        is_time_over: &|| false,
+        report_progress: &|progress| {
+            if progress.runs >= max_runs {
+                interrupt.stop_tasks();
+            }
+        },
+    };
+    let shrunk = shrink(&scenario, &outcome, &environment).unwrap();
+    let small = try_read(&shrunk.text).unwrap();
+    let reason = |outcome: &Outcome| outcome.violation().map(search::find_reason);
+    assert_eq!(reason(&registry::run(&small, small.seed, &mut ())), reason(&outcome), "{}", shrunk.text);
+    shrunk
+}
+
+#[test]
+fn interrupt_keeps_the_smallest_scenario_so_far() {
+    let shrunk =
+        shrink_first_failure("protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']", 40);
+    assert!(shrunk.ablation.is_none() && shrunk.runs < 100, "{} runs", shrunk.runs);
+    assert!(shrunk.has_explicit_faults && shrunk.size.faults < shrunk.original_size.faults);
+}
+
+/// Without a planted bug, no control run shows whether a changed setting caused the failure.
+#[test]
+fn settings_that_change_the_run_stay_without_a_control() {
+    let text = "protocol = 'primary-secondary'\nduration = '3s'\ncheck.levels = ['linearizable']\n\
+        [primary-secondary]\nform = 'asynchronous'\nreads = 'any'\npush_interval = '77ms'\nmax_sessions = 4000";
+    let shrunk = shrink_first_failure(text, u64::MAX);
+    assert!(shrunk.text.contains("asynchronous") && !shrunk.text.contains("max_sessions"), "{}", shrunk.text);
+}
