@@ -145,10 +145,13 @@ fn search_with_progress(
         threads: args.threads.map_or_else(count_available_threads, usize::from),
         max_work,
         interrupt: &session.interrupt,
-        is_time_over: &|| args.time.is_some_and(|time| watch.elapsed_seconds() >= time.as_secs_f64()),
-        report_progress: &|Progress { runs, work, size }| {
-            bar.set_position(work);
-            bar.set_message(format!("{runs} runs; smallest: {size}"));
+        elapsed_share: &|| args.time.map_or(0.0, |time| watch.elapsed_seconds() / time.as_secs_f64()),
+        report_progress: &|progress| match progress {
+            Progress::Searching { runs, work, size } => {
+                bar.set_position(work);
+                bar.set_message(format!("{runs} runs; smallest: {size}"));
+            }
+            Progress::Measuring => bar.set_message("trying other seeds for the report"),
         },
     };
     let shrunk = shrink::shrink(scenario, outcome, &environment);

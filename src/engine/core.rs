@@ -263,6 +263,9 @@ impl<P: Process> EngineState<P> {
             return self.drop_sent_message(link, &event, why, observer);
         }
         self.counters.count_link_effects(&delivery);
+        if let Some(effect) = effect.filter(|_| self.reports_sends) {
+            observer.on_message_fault(self.now, link, event.kind(), effect);
+        }
         match effect {
             None => {}
             Some(MessageEffect::Drop) => {

@@ -1,7 +1,7 @@
 //! Reports the events of a run to traces, invariants and histories.
 
 use crate::base::{ClientId, LinkId, NodeId, SimDuration, SimTime};
-use crate::faults::Action;
+use crate::faults::{Action, MessageEffect};
 use crate::history;
 use crate::network::Loss;
 use crate::process::{ClientTimer, Process, RequestId};
@@ -25,6 +25,10 @@ pub trait Observer<P: Process> {
     /// After [`World::report_sends`](super::World::report_sends), called when a message, request or response
     /// is sent, and again for its duplicate. If `arrival` is `None`, a [`Happening::Lost`] follows at once.
     fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {}
+
+    /// After [`World::report_sends`](super::World::report_sends), called when a `drop`, `delay` or `duplicate`
+    /// fault affects a message of the kind `kind`.
+    fn on_message_fault(&mut self, at: SimTime, link: LinkId, kind: &'static str, effect: MessageEffect) {}
 
     /// Called when a node reports an observation, such as a committed entry.
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {}

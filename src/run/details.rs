@@ -7,7 +7,7 @@ use super::trace::{TraceLine, describe_message_loss, format_event};
 use crate::base::{Address, Digest, LinkId, NodeId, SimDuration, SimTime};
 use crate::check::SelectedModel;
 use crate::engine::{Happening, World};
-use crate::faults::Action;
+use crate::faults::{Action, MessageEffect};
 use crate::process::{Client, Payload, Process, RequestId};
 use crate::scenario::Scenario;
 
@@ -67,6 +67,12 @@ pub enum RunDetail<'a> {
     FaultEnded {
         action: &'a Action,
         targets: &'a [NodeId],
+    },
+    /// A `drop`, `delay` or `duplicate` fault affects a message of the kind `kind`.
+    MessageFault {
+        link: LinkId,
+        kind: &'static str,
+        effect: MessageEffect,
     },
     FaultsCleared,
     /// For each node, lists the nodes that a partition prevents it from sending to.

@@ -9,9 +9,10 @@ use super::liveness::LivenessChecker;
 use super::outcome::{CheckResult, LIVENESS};
 use super::states::StateRecorder;
 use super::trace::{TraceLine, Watcher, format_event};
-use crate::base::{ClientId, NodeId, Seed, SimDuration, SimTime};
+use crate::base::{ClientId, LinkId, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{Online, ReportedOperation, SelectedModel, Verdict};
 use crate::engine::{Happening, Observer, World};
+use crate::faults::MessageEffect;
 use crate::history::{self, Recorder};
 use crate::monitor::{CONVERGENCE, Monitor};
 use crate::process::{Client, Process};
@@ -318,6 +319,10 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         describe_message(message, self.role_starts, &mut |message| {
             self.watcher.on_detail(self.event, at, RunDetail::Sent { message, arrival });
         });
+    }
+
+    fn on_message_fault(&mut self, at: SimTime, link: LinkId, kind: &'static str, effect: MessageEffect) {
+        self.watcher.on_detail(self.event, at, RunDetail::MessageFault { link, kind, effect });
     }
 
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {

@@ -4,6 +4,7 @@ use std::io;
 
 use serde::Serialize;
 
+use super::Progress;
 use super::describe::describe_fault;
 use super::draft::FAULTS;
 use super::edits::Edit;
@@ -18,11 +19,15 @@ pub(crate) const OTHER_SEEDS: u64 = 100;
 /// Limits the events of all futures of one run.
 const MAX_EVENTS_OF_FUTURES: u64 = 10_000_000;
 const FORK_TIMES: u64 = 20;
+/// With longer runs, a plot would take longer than the search.
+const MAX_EVENTS_OF_PLOTTED_RUN: u64 = 500_000;
+const MAX_TESTED_FAULTS: usize = 20;
 
+/// After an interrupt or a timeout, the remaining measurements are missing.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub(crate) struct Ablation {
     /// Number of the [`OTHER_SEEDS`] with which the shrunk scenario fails for the same reason.
-    pub(crate) failing_seeds: u64,
+    pub(crate) failing_seeds: Option<u64>,
     pub(crate) faults: Vec<FaultAblation>,
     pub(crate) futures: Vec<FailingFutures>,
     pub(crate) original_futures: Vec<FailingFutures>,
@@ -49,47 +54,58 @@ fn serialize_time<S: serde::Serializer>(time: &SimTime, serializer: S) -> Result
 }
 
 impl Ablation {
-    /// Returns `None` if the measurement was interrupted.
-    pub(super) fn measure(search: &mut Search<'_>, original: &Case, shrunk: &Case) -> Option<Self> {
+    pub(super) fn measure(search: &mut Search<'_>, original: &Case, shrunk: &Case) -> Self {
         let tables = shrunk.draft.tables.iter().enumerate().filter(|(_, table)| table.header == FAULTS);
-        let faults = tables.map(|(index, table)| {
+        let faults = tables.take(MAX_TESTED_FAULTS).map_while(|(index, table)| {
             let without = Edit::RemoveTables(vec![index]).apply(&shrunk.draft);
-            let needed = search.reproduce(&without, &shrunk.seed).is_none();
-            FaultAblation { fault: describe_fault(&table.settings), needed }
+            let needed = has_time(search).then(|| search.reproduce(&without, &shrunk.seed).is_none())?;
+            // An interrupted run does not fail.
+            (!search.interrupt.is_interrupted())
+                .then(|| FaultAblation { fault: describe_fault(&table.settings), needed })
         });
         let faults = faults.collect();
         let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS).map(|i| Seed(FIRST_SEED + i).into()).collect();
-        Some(Ablation {
+        Ablation {
             faults,
-            failing_seeds: count_failures(search, &shrunk.scenario, &other_seeds)?,
-            futures: measure_futures(search, shrunk)?,
-            original_futures: measure_futures(search, original)?,
-        })
+            failing_seeds: count_failures(search, &shrunk.scenario, &other_seeds),
+            futures: measure_futures(search, shrunk).unwrap_or_default(),
+            original_futures: measure_futures(search, original).unwrap_or_default(),
+        }
     }
+}
+
+fn has_time(search: &Search<'_>) -> bool {
+    (search.environment.elapsed_share)() < 1.0 && !search.interrupt.is_interrupted()
 }
 
 fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFutures>> {
     let end = case.violation.at.unwrap_or(case.ended).as_ns();
     // A run that does not fail continues until its duration.
     let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
-    let events = case.size.events.saturating_mul(growth).max(1);
+    let events =
+        Some(case.size.events.saturating_mul(growth).max(1)).filter(|n| *n <= MAX_EVENTS_OF_PLOTTED_RUN)?;
     let runs = (MAX_EVENTS_OF_FUTURES / FORK_TIMES / events).clamp(5, 50);
     let measure = |step: u64| {
-        let at =
-            SimTime::from_ns((u128::from(end) * u128::from(step) / u128::from(FORK_TIMES)).max(1) as u64);
+        let at = SimTime::from_ns((u128::from(end) * u128::from(step) / u128::from(FORK_TIMES)) as u64);
         let earlier: Vec<Fork> = case.seed.forks.iter().copied().filter(|fork| fork.at < at).collect();
-        let fork = |i| [&earlier[..], &[Fork { at, seed: Seed(FIRST_SEED + i) }]].concat();
-        let seeds: Vec<ForkedSeed> = (0..runs).map(|i| ForkedSeed::new(case.seed.seed, &fork(i))).collect();
+        let continue_with = |seed: Seed| match at {
+            // A fork would keep the random choices of the start, such as the first election timeouts.
+            SimTime::ZERO => seed.into(),
+            _ => ForkedSeed::new(case.seed.seed, &[&earlier[..], &[Fork { at, seed }]].concat()),
+        };
+        let seeds: Vec<ForkedSeed> = (0..runs).map(|i| continue_with(Seed(FIRST_SEED + i))).collect();
         Some(FailingFutures { at, runs, failing: count_failures(search, &case.scenario, &seeds)? })
     };
     (0..=FORK_TIMES).map(measure).collect()
 }
 
 fn count_failures(search: &Search<'_>, scenario: &Scenario, seeds: &[ForkedSeed]) -> Option<u64> {
-    let fails = |i: u64| Some(search.has_same_reason(&search.run(scenario, &seeds[i as usize], u64::MAX)?));
+    let run = |i: u64| has_time(search).then(|| search.run(scenario, &seeds[i as usize], u64::MAX))?;
+    let fails = |i: u64| run(i).map(|outcome| search.has_same_reason(&outcome));
     let mut failures = 0;
     let count = |_, fails: Option<bool>| {
         failures += u64::from(fails.ok_or(io::ErrorKind::Interrupted)?);
+        (search.environment.report_progress)(Progress::Measuring);
         Ok::<_, io::Error>(())
     };
     in_order(seeds.len() as u64, search.environment.threads, fails, count).ok()?;

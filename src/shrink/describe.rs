@@ -52,7 +52,7 @@ pub(super) fn describe_fault(fault: &Settings) -> String {
                 + &phrase("between", "groups");
             format!(
                 "the partition{sides}{}{}",
-                phrase("of messages from", "one_way_from"),
+                phrase("that blocks messages from", "one_way_from"),
                 phrase("to", "one_way_to")
             )
         }
@@ -79,7 +79,15 @@ pub(super) fn describe_fault(fault: &Settings) -> String {
         "every",
     ];
     let others = fault.iter().filter(|(key, _)| !NAMED.contains(key));
-    let others: Vec<String> = others.map(|(key, value)| format!("{key} = {}", format_value(value))).collect();
+    let others: Vec<String> = others
+        .map(|(key, value)| {
+            format!(
+                "{key} = {}{}",
+                format_value(value),
+                if ["slow", "fast"].contains(&key) { " ppm" } else { "" }
+            )
+        })
+        .collect();
     let others = if others.is_empty() { String::new() } else { format!(" ({})", others.join(", ")) };
     let start = if fault.has_key("message") || !is_explicit(fault) { "after" } else { "at" };
     let times = phrase("by", "by") + &phrase(start, "at") + &phrase("every", "every") + &phrase("for", "for");
@@ -91,8 +99,8 @@ fn describe_messages(fault: &Settings) -> String {
     match [fault.count("nth"), fault.count("count")].map(|count| count.unwrap_or(1)) {
         [1, 1] => format!("the first {kind}message"),
         [1, count] => format!("the first {count} {kind}messages"),
-        [nth, 1] => format!("{kind}message {nth}"),
-        [nth, count] => format!("{kind}messages {nth} to {}", nth.saturating_add(count - 1)),
+        [nth, 1] => format!("{kind}message number {nth}"),
+        [nth, count] => format!("the {kind}messages number {nth} to {}", nth.saturating_add(count - 1)),
     }
 }
 

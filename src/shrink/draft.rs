@@ -63,10 +63,13 @@ impl Draft {
         self.retain_faults(|fault| fault.duration("at").is_none_or(|at| at < duration));
     }
 
-    /// Adds the keys that a finished scenario file needs to reproduce a failure of `check`.
-    pub(super) fn complete(mut self, seed: &ForkedSeed, check: &str, description: String) -> Self {
-        self.section_mut(TOP).insert_setting("description", SettingValue::Text(description));
+    pub(super) fn add_seed_and_description(mut self, seed: &ForkedSeed, description: &str) -> Self {
+        self.section_mut(TOP).insert_setting("description", SettingValue::Text(description.to_owned()));
         self.section_mut(TOP).insert_setting("seed", seed.into());
+        self
+    }
+
+    pub(super) fn expect_violation(mut self, check: &str) -> Self {
         let expect = self.section_mut("[expect]");
         expect.insert_setting("verdict", SettingValue::Text("invalid".to_owned()));
         expect.insert_setting("check", SettingValue::Text(check.to_owned()));

@@ -71,7 +71,7 @@ impl Edit {
             let concerns = |name: &str| key.map_or(settings.has_key(name), |key| key == name);
             match header.as_str() {
                 TOP | FAULTS | "[clients]" | "[disk]" | "[node]" | "[topology]" => false,
-                "[network]" | "[[links]]" => concerns("fifo"),
+                "[network]" | "[[network.link]]" => concerns("fifo"),
                 "[liveness]" => key == Some("within"),
                 "[check]" => concerns("levels"),
                 _ => true,

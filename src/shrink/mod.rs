@@ -30,6 +30,8 @@ use search::{Case, RunSize, Search, has_explicit_faults};
 /// The search ends after about this number of events in all its runs.
 pub(crate) const MAX_WORK: u64 = 60_000_000;
 
+const MAX_READABLE_FAULTS: u64 = 20;
+
 pub(crate) struct Environment<'a> {
     pub(crate) runner: RunFunction<'a>,
     /// Reads the text of a scenario file. Returns `None` if the scenario is invalid.
@@ -39,17 +41,17 @@ pub(crate) struct Environment<'a> {
     pub(crate) max_work: u64,
     /// After an interrupt or a timeout, the result is the smallest scenario so far.
     pub(crate) interrupt: &'a Interrupt,
-    pub(crate) is_time_over: &'a (dyn Fn() -> bool + Sync),
+    /// Returns the used share of the time limit, which is 0 without a limit.
+    pub(crate) elapsed_share: &'a (dyn Fn() -> f64 + Sync),
     pub(crate) report_progress: &'a (dyn Fn(Progress) + Sync),
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Progress {
-    pub(crate) runs: u64,
-    /// The events of all runs so far.
-    pub(crate) work: u64,
-    /// The size of the smallest failing run so far.
-    pub(crate) size: RunSize,
+pub(crate) enum Progress {
+    /// `work` counts the events of all runs so far, and `size` describes the smallest failing run.
+    Searching { runs: u64, work: u64, size: RunSize },
+    /// A run for the report has ended.
+    Measuring,
 }
 
 #[derive(Clone, Debug)]
@@ -63,8 +65,7 @@ pub(crate) struct ShrunkScenario {
     pub(crate) has_explicit_faults: bool,
     /// The kinds of fault that the original run injected, and that the shrunk run lacks.
     pub(crate) removed_kinds: Vec<&'static str>,
-    /// `None` after an interrupt.
-    pub(crate) ablation: Option<Ablation>,
+    pub(crate) ablation: Ablation,
     pub(crate) runs: u64,
 }
 
@@ -78,34 +79,45 @@ pub(crate) fn shrink(
     let seed = outcome.forked_seed();
     let unfolded = create_scenario_for_seed(&scenario.with_forks(&seed), seed.seed);
     let mut search = Search::new(environment, &unfolded, outcome)?;
-    let original = search.reproduce(&Draft::new(&unfolded), &seed)?;
-    let original = stop_at_violation(&mut search, &original).unwrap_or(original);
-    let best = find_smallest_case(&mut search, original.clone());
+    // A scenario with a fault that its protocol does not tolerate is valid only with `[expect]`.
+    let draft = Draft::new(&unfolded);
+    let drafts = [draft.clone(), draft.expect_violation(outcome.violation()?.name)];
+    let original = drafts.iter().find_map(|draft| search.reproduce(draft, &seed))?;
+    let first = stop_at_violation(&mut search, &original).unwrap_or_else(|| original.clone());
+    let best = find_smallest_case(&mut search, first);
     search.ignore_earlier_interrupt();
     let best = finish_case(&mut search, best);
     let kept: Vec<&str> = best.scenario.faults.iter().map(|fault| fault.action.kind()).collect();
     let mut removed_kinds: Vec<&str> = outcome.strikes.iter().map(|fault| fault.kind).collect();
-    removed_kinds.retain(|kind| !kept.contains(kind));
+    let stand_ins =
+        [("degrade", "drop"), ("degrade", "duplicate"), ("slow_link", "delay"), ("degrade", "delay")];
+    removed_kinds.retain(|kind| !kept.iter().any(|kept| kept == kind || stand_ins.contains(&(kind, kept))));
     removed_kinds.sort_unstable();
     removed_kinds.dedup();
     search.interrupt = environment.interrupt.clone();
     let (runs, description) = (search.runs, describe::describe_case(&best));
     Some(ShrunkScenario {
-        text: best.draft.clone().complete(&best.seed, best.violation.name, description.clone()).to_toml(),
+        text: best
+            .draft
+            .clone()
+            .expect_violation(best.violation.name)
+            .add_seed_and_description(&best.seed, &description)
+            .to_toml(),
         description,
         original_size: RunSize::new(scenario, outcome),
         size: best.size,
-        has_explicit_faults: has_explicit_faults(&best.draft) && !explicit::has_random_losses(&best.draft),
+        has_explicit_faults: has_explicit_faults(&best.draft),
         removed_kinds,
         ablation: Ablation::measure(&mut search, &original, &best),
         runs,
     })
 }
 
-/// By default, a run checks linearizability only at its end.
+/// By default, a run checks linearizability only at its end. The check during a run is slow if many operations overlap.
 fn stop_at_violation(search: &mut Search<'_>, case: &Case) -> Option<Case> {
     let edit = Edit::Setting { header: "[check]", key: "stop_at_violation", value: SettingValue::Bool(true) };
-    let draft = (case.violation.name == LINEARIZABILITY).then(|| edit.apply(&case.draft))?;
+    let draft = (case.violation.name == LINEARIZABILITY && case.scenario.clients.open.is_none())
+        .then(|| edit.apply(&case.draft))?;
     search.reproduce(&draft, &case.seed)
 }
 
@@ -115,6 +127,7 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     if !has_explicit_faults(&best.draft) {
         improve(search, &mut best, share(45));
     }
+    let random = best.clone();
     best = search.convert(&best, explicit::make_faults_explicit, share(60)).unwrap_or(best);
     if explicit::has_random_losses(&best.draft) {
         improve_with_same_seed(search, &mut best, share(65));
@@ -127,7 +140,8 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
         improve(search, &mut best, share(97));
     }
     improve_with_same_seed(search, &mut best, max_work);
-    best
+    // One `degrade` fault is easier to read than a `drop` for each of its many lost messages.
+    if best.size.faults > random.size.faults.max(MAX_READABLE_FAULTS) { random } else { best }
 }
 
 fn improve_with_same_seed(search: &mut Search<'_>, best: &mut Case, max_work: u64) {

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use super::ablation::{FailingFutures, OTHER_SEEDS};
+use super::ablation::{Ablation, FailingFutures, OTHER_SEEDS};
 use super::{RunSize, ShrunkScenario};
 use crate::base::SimTime;
 use crate::report::Table;
@@ -20,14 +20,22 @@ impl fmt::Display for RunSize {
 impl ShrunkScenario {
     /// Returns titled lists of sentences, for the terminal and for the timeline page.
     pub(crate) fn list_findings(&self) -> Vec<(String, Vec<String>)> {
+        let Ablation { faults: tested, failing_seeds, futures, original_futures } = &self.ablation;
         let mut faults = Vec::new();
-        for fault in self.ablation.iter().flat_map(|ablation| &ablation.faults) {
+        for fault in tested {
             let verb = if fault.needed { "needs" } else { "also occurs without" };
             faults.push(format!("The failure {verb} {}.", fault.fault));
         }
+        let untested = self.text.matches("\n[[faults]]\n").count() - tested.len();
+        if untested > 0 {
+            faults.push(format!(
+                "The report has no test of {}.",
+                pluralize(untested as u64, "fault", "faults")
+            ));
+        }
         if !self.removed_kinds.is_empty() {
             let kinds = self.removed_kinds.join(", ");
-            faults.push(format!("The failure needs none of these faults of the original run: {kinds}."));
+            faults.push(format!("The shrunk run fails without these faults of the original run: {kinds}."));
         }
         if !self.has_explicit_faults {
             faults.push(
@@ -35,25 +43,21 @@ impl ShrunkScenario {
                     .to_owned(),
             );
         }
-        let Some(ablation) = &self.ablation else {
-            faults.push("The search was interrupted, so the faults were not tested one by one.".to_owned());
-            return vec![("faults".to_owned(), faults)];
-        };
-        let chance = vec![
-            format!(
-                "The shrunk scenario also fails with {} of {OTHER_SEEDS} other seeds.",
-                ablation.failing_seeds
-            ),
-            describe_turning_point("shrunk", &ablation.futures),
-            describe_turning_point("original", &ablation.original_futures),
-        ];
+        let mut chance = vec![match failing_seeds {
+            Some(count) => {
+                format!("The shrunk scenario also fails with {count} of {OTHER_SEEDS} other seeds.")
+            }
+            None => "No time was left to try other seeds.".to_owned(),
+        }];
+        chance.extend(describe_turning_point("shrunk", futures));
+        chance.extend(describe_turning_point("original", original_futures));
         let mut findings = vec![("faults".to_owned(), faults), ("chance".to_owned(), chance)];
         findings.retain(|(_, sentences)| !sentences.is_empty());
         findings
     }
 
     pub(crate) fn list_failure_shares(&self) -> Vec<(SimTime, f64)> {
-        let futures = self.ablation.iter().flat_map(|ablation| &ablation.futures);
+        let futures = self.ablation.futures.iter();
         futures.map(|point| (point.at, point.failing as f64 / point.runs as f64)).collect()
     }
 
@@ -73,7 +77,8 @@ impl ShrunkScenario {
                 let _ = write!(text, "\n{}\n  {}\n", style_text(HEADING, title), sentences.join("\n  "));
             }
         }
-        if let Some(ablation) = &self.ablation {
+        let ablation = &self.ablation;
+        if !ablation.futures.is_empty() {
             let _ = writeln!(
                 text,
                 "\n{}",
@@ -86,9 +91,10 @@ impl ShrunkScenario {
     }
 }
 
-fn describe_turning_point(run: &str, futures: &[FailingFutures]) -> String {
+fn describe_turning_point(run: &str, futures: &[FailingFutures]) -> Option<String> {
+    futures.first()?;
     let unlikely = futures.iter().rposition(|point| 2 * point.failing <= point.runs);
-    match unlikely.map(|last| futures.get(last + 1)) {
+    Some(match unlikely.map(|last| futures.get(last + 1)) {
         None => format!("The {run} run is likely to fail from its start."),
         Some(Some(FailingFutures { at, runs, failing })) => {
             let at = format_time(*at);
@@ -97,13 +103,13 @@ fn describe_turning_point(run: &str, futures: &[FailingFutures]) -> String {
             )
         }
         Some(None) => format!("The failure of the {run} run depends on chance until its last event."),
-    }
+    })
 }
 
 fn plot_futures(run: &str, futures: &[FailingFutures]) -> String {
     const BLOCKS: [char; 9] = ['·', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let block = |point: &FailingFutures| [BLOCKS[(point.failing * 8).div_ceil(point.runs) as usize]; 2];
-    let end = format_time(futures.last().map_or(SimTime::ZERO, |last| last.at));
+    let Some(end) = futures.last().map(|last| format_time(last.at)) else { return String::new() };
     format!("  {run:<8}  0s {} {end}\n", futures.iter().flat_map(block).collect::<String>())
 }
 

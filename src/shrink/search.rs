@@ -9,12 +9,12 @@ use serde::Serialize;
 
 use super::draft::{Draft, is_explicit};
 use super::edits::{Edit, perturb_faults};
-use super::explicit::remove_rejected_faults;
+use super::explicit::{has_random_losses, remove_rejected_faults};
 use super::{Environment, Progress};
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{Digest, ForkedSeed, Latency, Seed, SimTime};
 use crate::engine::InjectionLog;
-use crate::run::{CheckResult, FaultOccurrence, Outcome, Watcher};
+use crate::run::{CheckResult, FaultOccurrence, LINEARIZABILITY, LIVENESS, Outcome, Watcher};
 use crate::scenario::Scenario;
 use crate::sweep::{Interrupt, in_order_with_window, remove_details_from_reason, run_guarded};
 
@@ -106,10 +106,21 @@ fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> f64 
         + 0.002 * draft.to_toml().len() as f64
 }
 
-/// Two failures have the same reason if the same check fails, and its messages differ only in numbers.
-pub(super) fn find_reason(violation: &CheckResult) -> String {
+/// Two failures have the same reason if the same check fails, and its messages differ only in numbers. A read of an
+/// overwritten value differs from a read of an unwritten value, and a stall with a leader from a stall without one.
+pub(super) fn find_reason(outcome: &Outcome) -> Option<String> {
+    let violation = outcome.violation()?;
     let detail = violation.detail.as_deref().unwrap_or_default();
-    remove_details_from_reason(&format!("{}: {detail}", violation.name))
+    let contradiction =
+        outcome.report.explanation.as_ref().and_then(|explanation| explanation.reason.as_deref());
+    let kind = match violation.name {
+        // The words after "by" name a second operation.
+        LINEARIZABILITY => contradiction.and_then(|reason| reason.split(" by ").next()).unwrap_or_default(),
+        LIVENESS if detail.contains("there is no leader") => "no leader",
+        _ => "",
+    };
+    let message = remove_details_from_reason(&format!("{}: {detail}", violation.name));
+    Some(format!("{message}; {}", remove_details_from_reason(kind)))
 }
 
 /// The start of a run costs about as much time as this number of events.
@@ -158,7 +169,7 @@ impl<'a> Search<'a> {
         let mut search = Search {
             environment,
             interrupt: environment.interrupt.clone(),
-            reason: find_reason(outcome.violation()?),
+            reason: find_reason(outcome)?,
             has_control: false,
             exceeds_disk_limit: false,
             runs: 0,
@@ -180,7 +191,7 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn has_same_reason(&self, outcome: &Outcome) -> bool {
-        outcome.violation().is_some_and(|violation| find_reason(violation) == self.reason)
+        find_reason(outcome).is_some_and(|reason| reason == self.reason)
     }
 
     pub(super) fn record_injections(&self, scenario: &Scenario, seed: &ForkedSeed) -> InjectionLog {
@@ -339,21 +350,32 @@ impl<'a> Search<'a> {
         let run_task = |index: u64| task(self, index as usize, self.next_seed + index * seeds_per_task);
         let _ = in_order_with_window(count as u64, threads, 4 * threads, run_task, |index, trial: Trial| {
             (runs, work, tasks) = (runs + trial.runs, work + trial.work, index + 1);
-            report_progress(Progress { runs, work, size });
+            report_progress(Progress::Searching { runs, work, size });
             found = trial.found.map(|case| (index as usize, case));
-            if found.is_some() || work >= max_work || self.is_cancelled() { Err(Done) } else { Ok(()) }
+            if found.is_some() || work >= max_work || self.is_out_of_time(max_work) {
+                Err(Done)
+            } else {
+                Ok(())
+            }
         });
         (self.runs, self.work, self.next_seed) = (runs, work, self.next_seed + tasks * seeds_per_task);
         found
     }
 
     pub(super) fn must_stop(&self, max_work: u64) -> bool {
-        self.work >= max_work || self.is_cancelled()
+        self.work >= max_work || self.is_out_of_time(max_work)
     }
 
-    /// Returns true after Ctrl-C, or when the time is over.
-    pub(super) fn is_cancelled(&self) -> bool {
-        self.environment.interrupt.is_interrupted() || (self.environment.is_time_over)()
+    /// Each step of the search gets the same share of the time as of the work. After Ctrl-C, no time is left.
+    fn is_out_of_time(&self, max_work: u64) -> bool {
+        /// The measurements for the report get the remaining time.
+        const SEARCH_SHARE: f64 = 0.85;
+        let Environment { interrupt, elapsed_share, max_work: total, .. } = *self.environment;
+        interrupt.is_interrupted() || elapsed_share() >= SEARCH_SHARE * max_work as f64 / total as f64
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.is_out_of_time(self.environment.max_work)
     }
 }
 
@@ -362,13 +384,14 @@ fn limit_events(best: &Case) -> u64 {
     best.size.events + best.size.events / 2 + 300
 }
 
-/// Returns true if no fault of the draft has a random time.
+/// Returns true if no fault of the draft has a random time, and the draft loses no messages at random.
 pub(super) fn has_explicit_faults(draft: &Draft) -> bool {
     let is_fixed = |(_, value): (&str, &SettingValue)| match value {
         SettingValue::Latency(latency) => matches!(latency, Latency::Constant(_)),
         _ => true,
     };
     draft.list_faults().all(|fault| is_explicit(fault) && fault.iter().all(is_fixed))
+        && !has_random_losses(draft)
 }
 
 struct EventLimit {

@@ -1,10 +1,14 @@
+//! Compares explicit faults with the random runs that they come from, and tests the limits of the search.
+
 use super::explicit::{
     make_delays_explicit, make_faults_explicit, make_losses_explicit, remove_rejected_faults,
 };
 use super::*;
 use crate::base::Seed;
+use crate::check::{Verdict, ViolationExplanation};
 use crate::engine::InjectionLog;
 use crate::registry;
+use crate::run::CheckResult;
 use crate::scenario::{self, Source};
 
 fn try_read(text: &str) -> Option<Scenario> {
@@ -116,7 +120,7 @@ fn log_reports_too_many_damaged_disks() {
 }
 
 /// Shrinks the first failing seed. The search is interrupted after `max_runs` runs.
-fn shrink_first_failure(text: &str, max_runs: u64) -> ShrunkScenario {
+fn shrink_first_failure(text: &str, max_runs: u64, elapsed_share: f64) -> ShrunkScenario {
     let scenario = try_read(text).expect(text);
     let mut outcomes = (0..100).map(|seed| registry::run(&scenario, Seed(seed), &mut ()));
     let outcome = outcomes.find(|outcome| outcome.violation().is_some()).unwrap();
@@ -127,16 +131,16 @@ fn shrink_first_failure(text: &str, max_runs: u64) -> ShrunkScenario {
         threads: 2,
         max_work: 500_000,
         interrupt: &interrupt,
-        is_time_over: &|| false,
+        elapsed_share: &|| elapsed_share,
         report_progress: &|progress| {
-            if progress.runs >= max_runs {
+            if matches!(progress, Progress::Searching { runs, .. } if runs >= max_runs) {
                 interrupt.stop_tasks();
             }
         },
     };
     let shrunk = shrink(&scenario, &outcome, &environment).unwrap();
     let small = try_read(&shrunk.text).unwrap();
-    let reason = |outcome: &Outcome| outcome.violation().map(search::find_reason);
+    let reason = search::find_reason;
     assert_eq!(reason(&registry::run(&small, small.seed, &mut ())), reason(&outcome), "{}", shrunk.text);
     shrunk
 }
@@ -144,8 +148,8 @@ fn shrink_first_failure(text: &str, max_runs: u64) -> ShrunkScenario {
 #[test]
 fn interrupt_keeps_the_smallest_scenario_so_far() {
     let shrunk =
-        shrink_first_failure("protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']", 40);
-    assert!(shrunk.ablation.is_none() && shrunk.runs < 100, "{} runs", shrunk.runs);
+        shrink_first_failure("protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']", 40, 0.0);
+    assert!(shrunk.ablation.failing_seeds.is_none() && shrunk.runs < 100, "{} runs", shrunk.runs);
     assert!(shrunk.has_explicit_faults && shrunk.size.faults < shrunk.original_size.faults);
 }
 
@@ -154,6 +158,49 @@ fn interrupt_keeps_the_smallest_scenario_so_far() {
 fn settings_that_change_the_run_stay_without_a_control() {
     let text = "protocol = 'primary-secondary'\nduration = '3s'\ncheck.levels = ['linearizable']\n\
         [primary-secondary]\nform = 'asynchronous'\nreads = 'any'\npush_interval = '77ms'\nmax_sessions = 4000";
-    let shrunk = shrink_first_failure(text, u64::MAX);
+    let shrunk = shrink_first_failure(text, u64::MAX, 0.0);
     assert!(shrunk.text.contains("asynchronous") && !shrunk.text.contains("max_sessions"), "{}", shrunk.text);
+}
+
+#[test]
+fn timeout_also_ends_the_measurements() {
+    let shrunk = shrink_first_failure(
+        "protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']",
+        u64::MAX,
+        1.0,
+    );
+    let Ablation { faults, failing_seeds, futures, .. } = shrunk.ablation;
+    assert_eq!((faults.len(), failing_seeds, futures.len()), (0, None, 0));
+    assert!(shrunk.runs < 10, "{} runs", shrunk.runs);
+}
+
+#[test]
+fn degraded_link_does_not_become_a_long_list_of_drops() {
+    let text = "protocol = 'raft'\nduration = '3s'\nnodes = 3\nbugs = ['raft/repeats-commands']\n\
+        network.latency = '1ms'\nclients.think = '50ms'\n\
+        faults = [{ kind = 'degrade', loss = 0.3, at = '300ms', for = '2s' }]";
+    let shrunk = shrink_first_failure(text, u64::MAX, 0.0);
+    assert!(shrunk.size.faults <= MAX_READABLE_FAULTS && shrunk.removed_kinds.is_empty(), "{}", shrunk.text);
+}
+
+#[test]
+fn fault_that_the_protocol_does_not_tolerate_can_be_shrunk() {
+    let text = include_str!("../../scenarios/canary/raft-lying-disk.toml");
+    assert!(shrink_first_failure(text, 200, 0.0).text.contains("lying_disk"));
+}
+
+#[test]
+fn stale_read_and_unwritten_value_are_different_reasons() {
+    let reason = |contradiction: &str| {
+        let detail = Some("first impossible operation: read 3 by process 1 on key 0".to_owned());
+        let check = CheckResult { name: LINEARIZABILITY, verdict: Verdict::Invalid, detail, at: None };
+        let mut outcome = Outcome { checks: vec![check], ..Outcome::default() };
+        let (reason, states, picture) = (Some(contradiction.to_owned()), Vec::new(), String::new());
+        outcome.report.explanation =
+            Some(ViolationExplanation { is_first: true, possible_before: 0, reason, states, picture });
+        search::find_reason(&outcome)
+    };
+    let stale = reason("3 had been overwritten by write 4 by process 0");
+    assert_eq!(stale, reason("17 had been overwritten by cas [17,4] by process 2"));
+    assert_ne!(stale, reason("no operation had written 3"));
 }

@@ -151,7 +151,11 @@ impl<'a> Explanation<'a> {
         if let Some(reason) =
             reason.as_ref().filter(|_| is_minimal.is_some() && !(3..=MAX_OPERATIONS).contains(&all.len()))
         {
-            self.add(0, format!("The last result is impossible, because {reason}."), None);
+            self.add(
+                0,
+                format!("The result of the last operation below is impossible, because {reason}."),
+                None,
+            );
         }
         if *is_minimal == Some(false) {
             self.add(0, "Fewer operations may be enough: the search reached its limit.".to_owned(), None);
@@ -164,7 +168,7 @@ impl<'a> Explanation<'a> {
         listed.sort_unstable();
         listed.into_iter().for_each(|index| self.explain_operation(index, index == last));
         if let Some(writer) = writer.and_then(|writer| operations.find_by_source(writer)) {
-            self.add(0, "This operation wrote the impossible result:".to_owned(), None);
+            self.add(0, "The impossible value comes from this operation:".to_owned(), None);
             self.explain_operation(writer, false);
         }
         (self.contradicting, self.failed_at) = (all, operations.list[last].end);

@@ -1,11 +1,13 @@
 //! Describes the faults of a run by their effects, such as the nodes that a partition has cut off.
 
 use super::recording::FaultPeriod;
-use crate::base::{NodeId, SimDuration, SimTime};
-use crate::faults::{Action, ClockChange, MessageEffect, MessageFault, TargetedMessageFault};
+use crate::base::{LinkId, NodeId, SimDuration, SimTime};
+use crate::faults::{Action, ClockChange, MessageEffect};
 use crate::run::RunDetail;
 
 const MAX_LISTED_NODES: usize = 6;
+const MAX_MERGED_LINKS: usize = 64;
+const MAX_MERGED_GAP: SimDuration = SimDuration::from_ms(100);
 
 #[derive(Default)]
 pub(super) struct FaultPeriodRecorder {
@@ -38,6 +40,7 @@ impl FaultPeriodRecorder {
                 let text = describe_action(action, targets);
                 self.end(now, |fault| fault.text == text);
             }
+            RunDetail::MessageFault { link, kind, effect } => self.on_message_fault(now, link, kind, effect),
             RunDetail::FaultsCleared => self.end(now, |fault| !["crash", "partition"].contains(&fault.kind)),
             RunDetail::Unreachable(unreachable) if unreachable != self.unreachable => {
                 self.end(now, |fault| fault.kind == "partition");
@@ -78,6 +81,8 @@ impl FaultPeriodRecorder {
             | CrashLoop { .. }
             | RollingRestart { .. }
             | Partition(_)
+            | Messages(_)
+            | TargetedMessages(_)
             | Heal => return,
             Clock { change: ClockChange::Ahead(_) | ClockChange::Back(_), .. } | Replace(_) => {
                 Some(SimDuration::ZERO)
@@ -86,6 +91,21 @@ impl FaultPeriodRecorder {
             _ => lasts.or(Some(SimDuration::ZERO)),
         };
         self.begin(action.kind(), now, lasts, targets, describe_action(action, targets));
+    }
+
+    /// A fault can affect hundreds of messages in a row, so equal effects in quick succession share a period.
+    fn on_message_fault(&mut self, now: SimTime, link: LinkId, message: &str, effect: MessageEffect) {
+        let message = format!("{message} from {} to {}", link.from, link.to);
+        let (kind, text) = match effect {
+            MessageEffect::Drop => ("drop", format!("loss of {message}")),
+            MessageEffect::Delay(by) => ("delay", format!("delay of {message} by {by}")),
+            MessageEffect::Duplicate => ("duplicate", format!("duplication of {message}")),
+        };
+        let mut recent = self.periods.iter_mut().rev().take(MAX_MERGED_LINKS);
+        match recent.find(|fault| fault.text == text && now.since(fault.period.end) <= MAX_MERGED_GAP) {
+            Some(earlier) => earlier.period.end = now,
+            None => self.begin(kind, now, Some(SimDuration::ZERO), &[], text),
+        }
     }
 
     fn begin(
@@ -118,16 +138,7 @@ impl FaultPeriodRecorder {
 }
 
 fn describe_action(action: &Action, targets: &[NodeId]) -> String {
-    let describe = |TargetedMessageFault { message, effect, .. }: &TargetedMessageFault| {
-        let delay = if let MessageEffect::Delay(by) = effect { format!(" by {by}") } else { String::new() };
-        format!("{action}: {}{delay}", message.as_deref().unwrap_or("any message"))
-    };
-    match action {
-        Action::TargetedMessages(fault) => describe(fault),
-        Action::Messages(fault) => describe(&MessageFault::clone(fault).into()),
-        _ if targets.is_empty() => action.to_string(),
-        _ => format!("{action} on {}", list_nodes(targets)),
-    }
+    if targets.is_empty() { action.to_string() } else { format!("{action} on {}", list_nodes(targets)) }
 }
 
 /// Returns the nodes that reach fewer nodes than the best connected node does, or else all affected nodes.

@@ -139,3 +139,20 @@ fn linearization_points_form_a_legal_order() {
         }
     }
 }
+
+#[test]
+fn message_fault_is_listed_when_it_takes_effect() {
+    let folder = Folder::new("message-fault");
+    let fault = "faults = [{ kind = 'drop', from = 0, to = 1, nth = 3 }]";
+    folder.write(
+        "a.toml",
+        format!("protocol = 'abd'\nduration = '2s'\nbugs = ['abd/tags-without-writer']\n{fault}"),
+    );
+    let trace = folder.atropos("replay a.toml --kind lost").out;
+    let lost: Vec<&str> = trace.lines().next().unwrap().split_whitespace().collect();
+    let [_, time, "lost", "n0", "->", "n1", kind, ..] = lost[..] else { panic!("{trace}") };
+    let text = explain(&folder, "a.toml");
+    let (time, kind) = (time[..8].trim_end_matches('0'), kind.trim_end_matches(':'));
+    let listed = format!("At {time}s: loss of {kind} from n0 to n1.");
+    assert!(text.contains(&listed), "{listed}\n{text}");
+}
