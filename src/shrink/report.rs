@@ -28,10 +28,7 @@ impl ShrunkScenario {
         }
         let untested = self.text.matches("\n[[faults]]\n").count() - tested.len();
         if untested > 0 {
-            faults.push(format!(
-                "The report has no test of {}.",
-                pluralize(untested as u64, "fault", "faults")
-            ));
+            faults.push(format!("Faults that were not tested one by one: {untested}."));
         }
         if !self.removed_kinds.is_empty() {
             let kinds = self.removed_kinds.join(", ");

@@ -128,7 +128,10 @@ function listCauses({ type, index }) {
 function formatTime(time, resolution = 1000) {
   if (summary.countsEvents) return `event ${Math.round(time)}`;
   const decimals = clamp(9 - Math.floor(Math.log10(resolution)), 0, 9);
-  return `${(time / 1e9).toFixed(decimals).replace(/\.0*$|(\.\d*?)0+$/, "$1")}s`;
+  // The explanation also rounds down, so both show the same time for an event.
+  const unit = 10 ** (9 - decimals);
+  const rounded = Math.floor(Math.round(time) / unit) * unit;
+  return `${(rounded / 1e9).toFixed(decimals).replace(/\.0*$|(\.\d*?)0+$/, "$1")}s`;
 }
 
 function formatDuration(duration) {
