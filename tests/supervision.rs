@@ -132,7 +132,9 @@ impl Process for HeartbeatReplica {
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
-impl DataNode for HeartbeatReplica {}
+impl DataNode for HeartbeatReplica {
+    type Machine = atropos::replication::KvMachine;
+}
 
 type Node = PrimarySecondary<HeartbeatReplica, Raft>;
 

@@ -1,21 +1,24 @@
-//! Commands and reads of a replicated key-value store.
+//! The commands and reads of a replicated log.
 
 use std::hash::{BuildHasher, BuildHasherDefault, Hash};
 
 use crate::base::{ClientId, Digest};
-use crate::process::{Context, Process, RequestId};
-use crate::replication::{KvCommand, KvMachine, KvResponse};
+use crate::process::{Context, Payload, Process, RequestId};
+use crate::replication::{KvCommand, LogResponse, StateMachine};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Command<Members> {
+pub enum Command<Members, C = KvCommand> {
     Noop,
-    Kv(KvCommand),
-    Read { key: u32 },
+    /// A command for the state machine.
+    Kv(C),
+    Read {
+        key: u32,
+    },
     OpenSession,
     Configure(Members),
 }
 
-impl<Members: Hash> Command<Members> {
+impl<Members: Hash, C: Payload> Command<Members, C> {
     pub fn digest(&self) -> u64 {
         hash_value(self)
     }
@@ -24,20 +27,34 @@ impl<Members: Hash> Command<Members> {
         if let Command::Configure(members) = self { Some(members) } else { None }
     }
 
+    pub(super) fn count_extra_bytes(&self) -> u32 {
+        if let Command::Kv(command) = self { count_extra_bytes(command) } else { 0 }
+    }
+
     /// A write that the log contains twice takes effect only once (*Paxos Made Moderately Complex*, §2).
     #[inline]
-    pub fn apply(&self, machine: &mut KvMachine, repeats_commands: bool) -> Option<KvResponse> {
+    pub fn apply<M: StateMachine<Command = C>>(
+        &self,
+        machine: &mut M,
+        repeats_commands: bool,
+    ) -> Option<LogResponse<M::Answer>> {
         match self {
             Command::Noop | Command::Configure(_) => None,
-            Command::Kv(command) if repeats_commands => Some(KvResponse::Done(machine.execute(command.op))),
+            Command::Kv(command) if repeats_commands => machine.apply_without_session(command),
             Command::Kv(command) => machine.apply(command),
-            Command::Read { key } => Some(KvResponse::Done(machine.read(*key))),
-            Command::OpenSession => Some(KvResponse::Opened(machine.sessions.open_session())),
+            Command::Read { key } => Some(LogResponse::Done(machine.read(*key))),
+            Command::OpenSession => Some(LogResponse::Opened(machine.sessions_mut()?.open_session())),
         }
     }
 }
 
-pub(super) fn state_digest(machine: &KvMachine, members: &impl Hash) -> u64 {
+/// Every log entry has room for a [`KvCommand`]. Returns the number of further bytes that `command` needs.
+#[inline]
+pub(super) fn count_extra_bytes(command: &impl Payload) -> u32 {
+    command.size().saturating_sub(KvCommand::BYTES)
+}
+
+pub(super) fn state_digest(machine: &impl StateMachine, members: &impl Hash) -> u64 {
     machine.digest() ^ hash_value(members)
 }
 
@@ -56,7 +73,11 @@ pub struct Read {
 
 impl Read {
     #[inline]
-    pub fn send_value<P: Process<Response = KvResponse>>(self, machine: &KvMachine, ctx: &mut Context<P>) {
-        ctx.reply(self.client, self.id, KvResponse::Done(machine.read(self.key)));
+    pub fn send_value<M: StateMachine, P: Process<Response = LogResponse<M::Answer>>>(
+        self,
+        machine: &M,
+        ctx: &mut Context<P>,
+    ) {
+        ctx.reply(self.client, self.id, LogResponse::Done(machine.read(self.key)));
     }
 }

@@ -1,8 +1,9 @@
 //! A replicated key-value store with client sessions.
 
-use super::payload_sizes;
-use crate::base::{HashTable, NodeId, debug_as_number, mix_bits};
+use super::{LogRequest, LogResponse, StateMachine, payload_sizes};
+use crate::base::{HashTable, debug_as_number, mix_bits};
 use crate::history::Value;
+use crate::process::Payload;
 
 #[derive(Clone, Debug)]
 pub struct KvMachine {
@@ -44,6 +45,46 @@ impl KvMachine {
     pub fn size(&self) -> u64 {
         // In a snapshot, a key-value pair takes 12 bytes, and a session 17 bytes.
         self.store.len() as u64 * 12 + self.sessions.len() as u64 * 17
+    }
+}
+
+impl StateMachine for KvMachine {
+    type Command = KvCommand;
+    type Answer = KvAnswer;
+
+    fn create_empty(max_sessions: usize, has_digest: bool) -> Self {
+        KvMachine::new(max_sessions, has_digest)
+    }
+
+    #[inline]
+    fn apply(&mut self, command: &KvCommand) -> Option<KvResponse> {
+        KvMachine::apply(self, command)
+    }
+
+    #[inline]
+    fn read(&self, key: u32) -> KvAnswer {
+        KvMachine::read(self, key)
+    }
+
+    #[inline]
+    fn digest(&self) -> u64 {
+        KvMachine::digest(self)
+    }
+
+    fn size(&self) -> u64 {
+        KvMachine::size(self)
+    }
+
+    fn sessions_mut(&mut self) -> Option<&mut ClientSessions> {
+        Some(&mut self.sessions)
+    }
+
+    fn apply_without_session(&mut self, command: &KvCommand) -> Option<KvResponse> {
+        Some(KvResponse::Done(self.execute(command.op)))
+    }
+
+    fn list_values(&self, keys: u32) -> Option<Vec<Value>> {
+        Some(self.values(keys))
     }
 }
 
@@ -187,25 +228,24 @@ impl ClientSession {
     }
 }
 
-/// A `Propose` request contains a command that the leader replicates.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum KvRequest {
-    OpenSession,
-    Propose(KvCommand),
-    Read { key: u32 },
+/// A request to a replicated key-value store.
+pub type KvRequest = LogRequest<KvCommand>;
+
+/// The response to a [`KvRequest`].
+pub type KvResponse = LogResponse<KvAnswer>;
+
+impl KvCommand {
+    /// A session, a sequence number, a key and two values.
+    pub(crate) const BYTES: u32 = 36;
 }
 
-/// The response to a [`KvRequest`]. After `SessionEnded`, the result of the client's command is unknown.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum KvResponse {
-    Done(KvAnswer),
-    Opened(SessionId),
-    SessionEnded,
-    NotLeader { leader: Option<NodeId> },
+impl Payload for KvCommand {
+    fn size(&self) -> u32 {
+        KvCommand::BYTES
+    }
 }
 
-payload_sizes! { KvRequest: OpenSession => 9, Propose => 45, Read => 13 }
-payload_sizes! { KvResponse: Done | Opened | SessionEnded | NotLeader => 17 }
+payload_sizes! { KvAnswer: Value | Written | CasFailed => 8 }
 
 #[cfg(test)]
 mod tests {

@@ -5,6 +5,7 @@ mod members;
 mod payload;
 pub mod quorum;
 mod snapshot;
+mod state_machine;
 mod timeouts;
 
 pub use machine::{ClientSessions, KvAnswer, KvCommand, KvMachine, KvOp, KvRequest, KvResponse, SessionId};
@@ -12,6 +13,7 @@ pub use members::{Configuration, NodeSet};
 pub(crate) use payload::payload_sizes;
 pub use quorum::{PaxosPhase, QuorumSystem};
 pub use snapshot::{CommandBatch, LogIndex, LogTransferMode, Snapshot, SnapshotTransfer};
+pub use state_machine::{LogRequest, LogResponse, StateMachine};
 pub use timeouts::{calculate_lease_duration, estimate_election_time};
 
 pub use crate::base::Ballot;

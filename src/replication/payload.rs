@@ -4,14 +4,14 @@
 /// `Record: Stop => 9, Entry { entry } => entry.size`.
 ///
 /// The kind of a value is the name of its variant. With `Record, Record::Stop => "End": …`, the kind of
-/// `Record::Stop` is `End` instead.
+/// `Record::Stop` is `End` instead. A generic enum is written `impl[T: Payload] Record<T> as Record: …`.
 macro_rules! payload_sizes {
-    ($Enum:ident $(, $exception:pat => $kind:literal)?:
-        $($($Variant:ident $({ $($field:ident),+ })?)|+ => $size:expr),+ $(,)?) => {
-        impl $crate::process::Payload for $Enum {
+    (impl[$($generics:tt)*] $Type:ty as $Enum:ident $(, $exception:pat => $kind:literal)?:
+        $($($Variant:ident $(($first:ident))? $({ $($field:ident),+ })?)|+ => $size:expr),+ $(,)?) => {
+        impl<$($generics)*> $crate::process::Payload for $Type {
             fn size(&self) -> u32 {
                 match self {
-                    $($($Enum::$Variant { $($($field,)+)? .. })|+ => $size,)+
+                    $($($Enum::$Variant { $(0: $first,)? $($($field,)+)? .. })|+ => $size,)+
                 }
             }
 
@@ -22,6 +22,9 @@ macro_rules! payload_sizes {
                 }
             }
         }
+    };
+    ($Enum:ident $($variants:tt)+) => {
+        $crate::replication::payload_sizes! { impl[] $Enum as $Enum $($variants)+ }
     };
 }
 

@@ -4,7 +4,7 @@ use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use super::KvMachine;
+use super::{KvMachine, StateMachine};
 use crate::base::{NodeId, debug_as_number};
 
 /// The first log entry has index 1. Index 0 is before the first entry.
@@ -41,7 +41,7 @@ pub enum CommandBatch<T> {
     Many(Arc<[T]>),
 }
 
-impl<T: Copy> CommandBatch<T> {
+impl<T: Clone> CommandBatch<T> {
     pub fn as_slice(&self) -> &[T] {
         match self {
             CommandBatch::None => &[],
@@ -64,11 +64,11 @@ impl<T: Copy> CommandBatch<T> {
     }
 }
 
-impl<T: Copy> From<&[T]> for CommandBatch<T> {
+impl<T: Clone> From<&[T]> for CommandBatch<T> {
     fn from(items: &[T]) -> Self {
         match items {
             [] => CommandBatch::None,
-            [one] => CommandBatch::One(*one),
+            [one] => CommandBatch::One(one.clone()),
             many => CommandBatch::Many(many.into()),
         }
     }
@@ -76,14 +76,14 @@ impl<T: Copy> From<&[T]> for CommandBatch<T> {
 
 /// Two snapshots are equal if they cover the same log entries and have the same size in bytes.
 #[derive(Clone)]
-pub struct Snapshot<C> {
+pub struct Snapshot<C, M = KvMachine> {
     pub covers: C,
-    pub machine: KvMachine,
+    pub machine: M,
     pub size: u64,
 }
 
-impl<C> Snapshot<C> {
-    pub fn new(covers: C, covers_bytes: u64, machine: KvMachine) -> Self {
+impl<C, M: StateMachine> Snapshot<C, M> {
+    pub fn new(covers: C, covers_bytes: u64, machine: M) -> Self {
         Snapshot { size: covers_bytes + machine.size(), covers, machine }
     }
 
@@ -92,21 +92,21 @@ impl<C> Snapshot<C> {
     }
 }
 
-impl<C: Debug> Debug for Snapshot<C> {
+impl<C: Debug, M> Debug for Snapshot<C, M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Snapshot").field("covers", &self.covers).field("bytes", &self.size).finish()
     }
 }
 
-impl<C: PartialEq> PartialEq for Snapshot<C> {
+impl<C: PartialEq, M> PartialEq for Snapshot<C, M> {
     fn eq(&self, other: &Self) -> bool {
         (&self.covers, self.size) == (&other.covers, other.size)
     }
 }
 
-impl<C: Eq> Eq for Snapshot<C> {}
+impl<C: Eq, M> Eq for Snapshot<C, M> {}
 
-impl<C: Hash> Hash for Snapshot<C> {
+impl<C: Hash, M> Hash for Snapshot<C, M> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&self.covers, self.size).hash(state);
     }
@@ -114,20 +114,20 @@ impl<C: Hash> Hash for Snapshot<C> {
 
 /// The way in which a leader currently sends its log to a follower.
 #[derive(Clone, Default, Debug)]
-pub enum LogTransferMode<C> {
+pub enum LogTransferMode<C, M = KvMachine> {
     /// The leader sends one message at a time to find the last log entry that both nodes share.
     #[default]
     Probe,
     /// The leader sends entries without waiting for responses.
     Stream,
     /// The leader sends a snapshot, because the follower lacks entries that the leader has discarded.
-    Snapshot { snapshot: Arc<Snapshot<C>>, received: u64 },
+    Snapshot { snapshot: Arc<Snapshot<C, M>>, received: u64 },
 }
 
-impl<C> LogTransferMode<C> {
+impl<C, M: StateMachine> LogTransferMode<C, M> {
     /// Returns the snapshot, and the offset and length of the next piece. After the first piece, the transfer
     /// continues with the same snapshot, even if `latest` is newer.
-    pub fn next_piece(&mut self, latest: &Arc<Snapshot<C>>, max: u32) -> (Arc<Snapshot<C>>, u64, u32) {
+    pub fn next_piece(&mut self, latest: &Arc<Snapshot<C, M>>, max: u32) -> (Arc<Snapshot<C, M>>, u64, u32) {
         let (snapshot, received) = match self {
             LogTransferMode::Snapshot { snapshot, received } => (snapshot.clone(), *received),
             LogTransferMode::Probe | LogTransferMode::Stream => (latest.clone(), 0),

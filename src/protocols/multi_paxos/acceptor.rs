@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::{Bug, Command, DiskRecord, Message, MultiPaxos, Proposal, ReadMode, Role, Slot};
+use super::{Bug, Command, DiskRecord, Message, MessageOf, MultiPaxos, Proposal, ReadMode, Role, Slot};
 use crate::base::NodeId;
 use crate::monitor::SlotEvent;
 use crate::process::Context;
 use crate::protocols::moments;
-use crate::replication::Ballot;
+use crate::replication::{Ballot, KvCommand, StateMachine};
 
-impl MultiPaxos {
+impl<M: StateMachine> MultiPaxos<M> {
     pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, chosen: Slot, ctx: &mut Context<Self>) {
         if ballot < self.promised {
             return ctx.send(from, Message::Nack { promised: self.promised });
@@ -27,7 +27,8 @@ impl MultiPaxos {
             self.become_follower(None, ctx);
         }
         self.arm_election_timer(ctx);
-        let accepted: Arc<[Proposal]> = self.log.proposals_after_slot(chosen.max(self.applied)).collect();
+        let accepted: Arc<[Proposal<M::Command>]> =
+            self.log.proposals_after_slot(chosen.max(self.applied)).collect();
         ctx.send(from, Message::Promise { ballot, chosen: self.applied, accepted });
         ctx.report_moment(&moments::VOTED, Some(from));
     }
@@ -50,16 +51,16 @@ impl MultiPaxos {
     }
 
     #[inline]
-    pub(super) fn on_accept(&mut self, from: NodeId, message: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_accept(&mut self, from: NodeId, message: &MessageOf<M>, ctx: &mut Context<Self>) {
         let Message::Accept { ballot, first, ref commands, chosen, round } = *message else { return };
         if ballot < self.promised && !self.has_planted_bug(Bug::AcceptsBelowPromise) {
             return ctx.send(from, Message::Nack { promised: self.promised });
         }
         self.follow_leader(from, ballot, ctx);
-        let is_new = |(i, command): (usize, &Command)| {
+        let is_new = |(i, command): (usize, &Command<M::Command>)| {
             let slot = first.advance_by(i);
             let accepted = self.log.command_in_slot(slot).filter(|_| slot > self.applied);
-            let is_second = accepted.is_some_and(|(old, known)| old == ballot && known != *command);
+            let is_second = accepted.as_ref().is_some_and(|(old, known)| *old == ballot && known != command);
             assert!(!is_second, "a ballot has at most one command for a slot");
             slot > self.applied && accepted.is_none_or(|(old, _)| old < ballot)
         };
@@ -94,16 +95,21 @@ impl MultiPaxos {
         self.arm_election_timer(ctx);
     }
 
-    pub(super) fn store_accepted_commands(&mut self, ballot: Ballot, first: Slot, commands: &[Command]) {
+    pub(super) fn store_accepted_commands(
+        &mut self,
+        ballot: Ballot,
+        first: Slot,
+        commands: &[Command<M::Command>],
+    ) {
         for (i, command) in commands.iter().enumerate() {
             let slot = first.advance_by(i);
             if slot > self.applied {
-                self.log.store_command(slot, ballot, *command);
+                self.log.store_command(slot, ballot, command.clone());
             }
         }
     }
 
-    pub(super) fn emit_acceptance_events(&self, accept: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn emit_acceptance_events(&self, accept: &MessageOf<M>, ctx: &mut Context<Self>) {
         let Message::Accept { ballot, first, ref commands, .. } = *accept else { return };
         let observed = if ctx.has_monitors() { commands.as_slice() } else { &[] };
         for (i, command) in observed.iter().enumerate() {
@@ -114,25 +120,31 @@ impl MultiPaxos {
 }
 
 /// The log can have gaps, because commands can arrive in any order.
-#[derive(Clone, Default, Debug)]
-pub struct SlotLog {
+#[derive(Clone, Debug)]
+pub struct SlotLog<C = KvCommand> {
     /// A snapshot replaces the slots up to `base`.
     pub(super) base: Slot,
-    slots: VecDeque<Option<(Ballot, Command)>>,
+    slots: VecDeque<Option<(Ballot, Command<C>)>>,
 }
 
-impl SlotLog {
+impl<C> Default for SlotLog<C> {
+    fn default() -> Self {
+        Self { base: Slot(0), slots: VecDeque::new() }
+    }
+}
+
+impl<C: Clone> SlotLog<C> {
     #[inline]
     pub fn last_slot(&self) -> Slot {
         Slot(self.base.0 + self.slots.len() as u64)
     }
 
-    pub fn command_in_slot(&self, slot: Slot) -> Option<(Ballot, Command)> {
-        self.slots.get(slot.position_after(self.base)?).copied().flatten()
+    pub fn command_in_slot(&self, slot: Slot) -> Option<(Ballot, Command<C>)> {
+        self.slots.get(slot.position_after(self.base)?).cloned().flatten()
     }
 
     #[inline]
-    pub fn store_command(&mut self, slot: Slot, ballot: Ballot, command: Command) {
+    pub fn store_command(&mut self, slot: Slot, ballot: Ballot, command: Command<C>) {
         let Some(index) = slot.position_after(self.base) else { return };
         if index >= self.slots.len() {
             self.slots.resize(index + 1, None);
@@ -140,20 +152,20 @@ impl SlotLog {
         self.slots[index] = Some((ballot, command));
     }
 
-    pub fn proposals_after_slot(&self, slot: Slot) -> impl Iterator<Item = Proposal> + '_ {
+    pub fn proposals_after_slot(&self, slot: Slot) -> impl Iterator<Item = Proposal<C>> + '_ {
         let skip = slot.entries_since(self.base) as usize;
-        let proposal = |(i, accepted): (usize, &Option<(Ballot, Command)>)| {
-            let (slot, (ballot, command)) = (self.base.advance_by(i + 1), (*accepted)?);
+        let proposal = |(i, accepted): (usize, &Option<(Ballot, Command<C>)>)| {
+            let (slot, (ballot, command)) = (self.base.advance_by(i + 1), accepted.clone()?);
             Some(Proposal { slot, ballot, command })
         };
         self.slots.iter().enumerate().skip(skip).filter_map(proposal)
     }
 
     /// Returns at most `max` commands, and none after a gap in the log.
-    pub fn commands_in_slots(&self, first: Slot, last: Slot, max: usize) -> Vec<Command> {
+    pub fn commands_in_slots(&self, first: Slot, last: Slot, max: usize) -> Vec<Command<C>> {
         let Some(at) = first.position_after(self.base).filter(|_| first <= last) else { return Vec::new() };
         let count = max.min((last.0 - first.0 + 1) as usize);
-        self.slots.iter().skip(at).take(count).map_while(|slot| slot.map(|(_, command)| command)).collect()
+        self.slots.iter().skip(at).take(count).map_while(|slot| Some(slot.as_ref()?.1.clone())).collect()
     }
 
     pub fn remove_slots_up_to(&mut self, slot: Slot) {

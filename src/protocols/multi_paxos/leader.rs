@@ -7,38 +7,40 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{Bug, Command, DiskRecord, MAX_FETCHED, Message, MultiPaxos, Proposal, Role, Slot, Timer};
+use super::{
+    Bug, Command, DiskRecord, MAX_FETCHED, Message, MessageOf, MultiPaxos, Proposal, Role, Slot, Timer,
+};
 use crate::base::{NodeId, Ticket};
 use crate::monitor::{self, SlotEvent};
 use crate::process::Context;
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
-use crate::replication::{Ballot, CommandBatch, KvResponse, NodeSet, PaxosPhase};
+use crate::replication::{Ballot, CommandBatch, LogResponse, NodeSet, PaxosPhase, StateMachine};
 
 #[derive(Clone, Debug)]
-pub(super) struct CandidateState {
+pub(super) struct CandidateState<C> {
     pub(super) ballot: Ballot,
-    pub(super) promises: ReceivedPromises,
+    pub(super) promises: ReceivedPromises<C>,
     /// The highest applied slot that any promise reported, and the sender of this promise.
     pub(super) max_chosen: (Slot, NodeId),
 }
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct ReceivedPromises {
+#[derive(Clone, Debug)]
+pub(super) struct ReceivedPromises<C> {
     pub(super) nodes: NodeSet,
     /// For each slot, the accepted command with the highest ballot.
-    pub(super) accepted: BTreeMap<Slot, (Ballot, Command)>,
+    pub(super) accepted: BTreeMap<Slot, (Ballot, Command<C>)>,
 }
 
-#[derive(Clone, Default, Debug)]
-pub(super) struct LeaderState {
+#[derive(Clone, Debug)]
+pub(super) struct LeaderState<C> {
     pub(super) ballot: Ballot,
-    pub(super) promises: ReceivedPromises,
+    pub(super) promises: ReceivedPromises<C>,
     /// Slots up to `last_inherited` may contain commands of earlier leaders.
     pub(super) last_inherited: Slot,
     /// The element `proposals[0]` belongs to the slot after the last applied slot.
-    pub(super) proposals: VecDeque<PendingProposal>,
-    backlog: VecDeque<(Command, Option<RequestOrigin>)>,
+    pub(super) proposals: VecDeque<PendingProposal<C>>,
+    backlog: VecDeque<(Command<C>, Option<RequestOrigin>)>,
     in_flight: VecDeque<Slot>,
     writes: VecDeque<(Ticket, Slot, u32)>,
     pub(super) reads: super::reads::PendingReads,
@@ -55,8 +57,8 @@ pub(super) struct PeerState {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PendingProposal {
-    command: Command,
+pub(super) struct PendingProposal<C> {
+    command: Command<C>,
     /// No-ops, membership changes and commands of earlier leaders have no requester.
     requester: Option<RequestOrigin>,
     pub(super) accepted_by: NodeSet,
@@ -64,7 +66,7 @@ pub(super) struct PendingProposal {
     heartbeat: u64,
 }
 
-impl MultiPaxos {
+impl<M: StateMachine> MultiPaxos<M> {
     /// A removed node still reports the chosen slots, because some members may have missed the removal.
     pub(super) fn on_election_timeout(&mut self, ctx: &mut Context<Self>) {
         match self.role {
@@ -85,7 +87,8 @@ impl MultiPaxos {
         self.leader = None;
         ctx.report_moment(&moments::CAMPAIGNING, self.last_leader);
         self.promise_ballot(ballot, ctx);
-        let (id, chosen, promises) = (self.id, self.applied, ReceivedPromises::default());
+        let (id, chosen, promises) =
+            (self.id, self.applied, ReceivedPromises { nodes: NodeSet::EMPTY, accepted: BTreeMap::new() });
         self.role = Role::Candidate(Box::new(CandidateState { ballot, promises, max_chosen: (chosen, id) }));
         self.emit_role_event(monitor::Role::Candidate, ctx);
         self.peers().for_each(|peer| ctx.send(peer, Message::Prepare { ballot, chosen }));
@@ -96,7 +99,7 @@ impl MultiPaxos {
         }
     }
 
-    pub(super) fn on_promise(&mut self, from: NodeId, promise: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_promise(&mut self, from: NodeId, promise: &MessageOf<M>, ctx: &mut Context<Self>) {
         let Message::Promise { ballot, chosen, ref accepted } = *promise else { return };
         let keeps_first = self.has_planted_bug(Bug::AdoptsFirstValue);
         match &mut self.role {
@@ -137,7 +140,19 @@ impl MultiPaxos {
         let last_inherited = promises.accepted.keys().max().copied().unwrap_or_default().max(self.applied);
         let peer = PeerState { has_responded: true, ..PeerState::default() };
         let peers = vec![peer; self.config.nodes as usize];
-        let state = LeaderState { ballot, promises, last_inherited, peers, ..LeaderState::default() };
+        let state = LeaderState {
+            ballot,
+            promises,
+            last_inherited,
+            proposals: VecDeque::new(),
+            backlog: VecDeque::new(),
+            in_flight: VecDeque::new(),
+            writes: VecDeque::new(),
+            reads: Default::default(),
+            heartbeats: 0,
+            last_change: Slot(0),
+            peers,
+        };
         self.role = Role::Leader(Box::new(state));
         (self.leader, self.failed_campaigns) = (Some(self.id), 0);
         self.emit_role_event(monitor::Role::Leader, ctx);
@@ -166,7 +181,12 @@ impl MultiPaxos {
     }
 
     /// The backlog contains at most one request for each concurrent operation of a client.
-    pub(super) fn propose(&mut self, command: Command, request: RequestOrigin, ctx: &mut Context<Self>) {
+    pub(super) fn propose(
+        &mut self,
+        command: Command<M::Command>,
+        request: RequestOrigin,
+        ctx: &mut Context<Self>,
+    ) {
         let Role::Leader(leader) = &mut self.role else { return };
         let lane = |(client, id): RequestOrigin| (client, id.lane());
         if let Some(old) = leader.backlog.iter_mut().find(|(_, from)| from.map(lane) == Some(lane(request))) {
@@ -184,7 +204,7 @@ impl MultiPaxos {
             let count = (0..self.config.max_commands).take_while(|_| self.assign_command_to_slot()).count();
             let Role::Leader(leader) = &self.role else { return };
             let skip = leader.proposals.len() - count;
-            let mut new = leader.proposals.range(skip..).map(|proposed| proposed.command);
+            let mut new = leader.proposals.range(skip..).map(|proposed| proposed.command.clone());
             let commands = match count {
                 0 => return,
                 1 => new.next().map_or(CommandBatch::None, CommandBatch::One),
@@ -227,7 +247,12 @@ impl MultiPaxos {
     }
 
     /// The leader sends the commands while its own disk write is in progress.
-    fn send_proposals(&mut self, first: Slot, commands: CommandBatch<Command>, ctx: &mut Context<Self>) {
+    fn send_proposals(
+        &mut self,
+        first: Slot,
+        commands: CommandBatch<Command<M::Command>>,
+        ctx: &mut Context<Self>,
+    ) {
         let Role::Leader(leader) = &mut self.role else { return };
         let (ballot, chosen, round) = (leader.ballot, self.applied, leader.reads.round);
         assert_eq!(ballot, self.promised, "a leader proposes only in the ballot that it promised");
@@ -253,7 +278,7 @@ impl MultiPaxos {
 
     /// The acknowledgement of a heartbeat has a `count` of 0.
     #[inline]
-    pub(super) fn on_accepted(&mut self, from: NodeId, response: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_accepted(&mut self, from: NodeId, response: &MessageOf<M>, ctx: &mut Context<Self>) {
         let Message::Accepted { ballot, first, count, round } = *response else { return };
         let Role::Leader(leader) = &mut self.role else { return };
         if ballot != leader.ballot && !self.config.bugs.has_bug(Bug::MixesBallots) {
@@ -286,7 +311,7 @@ impl MultiPaxos {
         let before = self.applied;
         let is_first = matches!(&self.role, Role::Leader(leader) if before <= leader.last_inherited);
         while let Role::Leader(leader) = &mut self.role
-            && let Some(proposed) = leader.proposals.front().copied()
+            && let Some(proposed) = leader.proposals.front().cloned()
             && let slot = self.applied.next()
             && let members = self.membership.members_at_slot(slot)
             && self.config.is_quorum(PaxosPhase::Two, members, proposed.accepted_by)
@@ -297,7 +322,7 @@ impl MultiPaxos {
                 let (ballot, value) = (leader.ballot, proposed.command.digest());
                 ctx.observe(SlotEvent::Chosen { slot: slot.0, ballot, value, by });
             }
-            let response = self.apply(proposed.command, ctx);
+            let response = self.apply(&proposed.command, ctx);
             if let (Some((client, id)), Some(response)) = (proposed.requester, response) {
                 ctx.reply(client, id, response);
             }
@@ -349,7 +374,7 @@ impl MultiPaxos {
         if !leader.promises.nodes.contains(peer) {
             ctx.send(peer, Message::Prepare { ballot, chosen });
         }
-        let is_overdue = |proposed: &&PendingProposal| {
+        let is_overdue = |proposed: &&PendingProposal<M::Command>| {
             proposed.heartbeat + 1 < leader.heartbeats && !proposed.accepted_by.contains(peer)
         };
         let proposed = &leader.proposals;
@@ -358,7 +383,7 @@ impl MultiPaxos {
         // An unresponsive node receives only one message per heartbeat interval.
         let count = if leader.peers[peer.index()].unanswered == 0 { max.max(MAX_FETCHED) } else { max };
         let overdue = proposed.range(skip..).take_while(is_overdue).take(count);
-        let overdue: Vec<Command> = overdue.map(|proposed| proposed.command).collect();
+        let overdue: Vec<Command<M::Command>> = overdue.map(|proposed| proposed.command.clone()).collect();
         let first = chosen.next().advance_by(skip);
         // If no proposal is overdue, the leader sends an `Accept` without commands as a heartbeat.
         for start in (0..overdue.len().max(1)).step_by(max) {
@@ -369,19 +394,20 @@ impl MultiPaxos {
     }
 }
 
-impl ReceivedPromises {
-    fn add_promise(&mut self, node: NodeId, accepted: &[Proposal], keeps_first: bool) {
+impl<C: Clone> ReceivedPromises<C> {
+    fn add_promise(&mut self, node: NodeId, accepted: &[Proposal<C>], keeps_first: bool) {
         self.nodes = self.nodes.with_node(node);
         for proposal in accepted {
-            let best = self.accepted.entry(proposal.slot).or_insert((proposal.ballot, proposal.command));
+            let best =
+                self.accepted.entry(proposal.slot).or_insert((proposal.ballot, proposal.command.clone()));
             if proposal.ballot > best.0 && !keeps_first {
-                *best = (proposal.ballot, proposal.command);
+                *best = (proposal.ballot, proposal.command.clone());
             }
         }
     }
 }
 
-impl LeaderState {
+impl<C: Clone> LeaderState<C> {
     pub(super) fn enqueue_membership_change(&mut self, members: NodeSet, alpha: u64, applied: Slot) -> Slot {
         let next = applied.next().advance_by(self.proposals.len()).max(self.last_inherited.next());
         self.last_change = next.advance_by(self.backlog.len());
@@ -390,12 +416,16 @@ impl LeaderState {
         self.last_change
     }
 
-    pub(super) fn redirect_clients(self, leader: Option<NodeId>, ctx: &mut Context<MultiPaxos>) {
+    pub(super) fn redirect_clients<M: StateMachine>(
+        self,
+        leader: Option<NodeId>,
+        ctx: &mut Context<MultiPaxos<M>>,
+    ) {
         let proposed = self.proposals.into_iter().map(|proposed| proposed.requester);
         let requests = proposed.chain(self.backlog.into_iter().map(|(_, requester)| requester)).flatten();
         let reads = self.reads.reads_in_round.into_iter().chain(self.reads.queued_reads);
         for (client, id) in requests.chain(reads.map(|read| (read.client, read.id))) {
-            ctx.reply(client, id, KvResponse::NotLeader { leader });
+            ctx.reply(client, id, LogResponse::NotLeader { leader });
         }
     }
 }

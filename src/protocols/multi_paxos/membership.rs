@@ -14,7 +14,7 @@ use crate::protocols::member_commands::{
 };
 use crate::protocols::moments;
 use crate::replication::quorum::QUORUM_KEYS;
-use crate::replication::{NodeSet, payload_sizes};
+use crate::replication::{NodeSet, StateMachine, payload_sizes};
 
 const MAX_UNANSWERED_HEARTBEATS: u32 = 4;
 /// With a larger `alpha`, the no-ops of each membership change would make a run extremely slow.
@@ -140,9 +140,9 @@ impl MultiPaxosAdmin {
 
 payload_sizes! { MultiPaxosAdmin: Campaign | Add | Remove | Replace | Members => 9 }
 
-impl MultiPaxos {
+impl<M: StateMachine> MultiPaxos<M> {
     #[inline]
-    pub(super) fn peers(&self) -> impl Iterator<Item = NodeId> + use<> {
+    pub(super) fn peers(&self) -> impl Iterator<Item = NodeId> + use<M> {
         let id = self.id;
         self.membership.all_members().iter(self.config.nodes).filter(move |node| *node != id)
     }

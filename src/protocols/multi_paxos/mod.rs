@@ -25,7 +25,7 @@ mod tests;
 pub use acceptor::SlotLog;
 pub use config::{BUGS, Bug, MultiPaxosBugs, MultiPaxosConfig, ReadMode, TOLERATED_FAULTS};
 pub use membership::{Membership, MultiPaxosAdmin};
-pub use message::{Command, DiskRecord, Message, PREPARE_ROUND_BYTES, Proposal, Slot};
+pub use message::{Command, DiskRecord, Message, MessageOf, PREPARE_ROUND_BYTES, Proposal, RecordOf, Slot};
 pub use node::{MultiPaxos, Timer};
 pub(super) use protocol::PROTOCOL;
 pub use replica::{Snapshot, SnapshotMetadata};

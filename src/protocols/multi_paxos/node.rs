@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::{
-    Bug, CandidateState, CatchUpState, Command, DiskRecord, LeaderState, Membership, Message,
-    MultiPaxosAdmin, MultiPaxosConfig, ReadMode, Slot, SlotLog, Snapshot,
+    Bug, CandidateState, CatchUpState, Command, DiskRecord, LeaderState, Membership, Message, MessageOf,
+    MultiPaxosAdmin, MultiPaxosConfig, ReadMode, RecordOf, Slot, SlotLog, Snapshot,
 };
 use crate::base::{ClientId, Damaged, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::Value;
@@ -12,20 +12,20 @@ use crate::monitor::{self, SlotEvent};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
-use crate::replication::{Ballot, KvMachine, KvRequest, KvResponse, NodeSet, PaxosPhase};
+use crate::replication::{Ballot, KvMachine, LogRequest, LogResponse, NodeSet, PaxosPhase, StateMachine};
 
 #[derive(Clone, Debug)]
-pub struct MultiPaxos {
+pub struct MultiPaxos<M: StateMachine = KvMachine> {
     pub(super) config: MultiPaxosConfig,
     pub(super) id: NodeId,
 
     // Durable state.
     pub(super) promised: Ballot,
-    pub(super) log: SlotLog,
-    pub(super) snapshot: Option<Arc<Snapshot>>,
+    pub(super) log: SlotLog<M::Command>,
+    pub(super) snapshot: Option<Arc<Snapshot<M>>>,
 
     // Volatile state.
-    pub(super) role: Role,
+    pub(super) role: Role<M>,
     pub(super) leader: Option<NodeId>,
     /// The last known leader, which may be this node.
     pub(super) last_leader: Option<NodeId>,
@@ -33,9 +33,9 @@ pub struct MultiPaxos {
     pub(super) max_ballot: Ballot,
     /// All slots up to `applied` are chosen.
     pub(super) applied: Slot,
-    pub(super) machine: KvMachine,
+    pub(super) machine: M,
     pub(super) membership: Membership,
-    pub(super) catch_up: CatchUpState,
+    pub(super) catch_up: CatchUpState<M>,
     pub(super) journal_rewrite: Option<Ticket>,
     /// Each message from the leader renews the lease that this node has granted.
     pub(super) leader_heard_at: Option<SimTime>,
@@ -43,10 +43,10 @@ pub struct MultiPaxos {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Role {
+pub(super) enum Role<M: StateMachine> {
     Follower,
-    Candidate(Box<CandidateState>),
-    Leader(Box<LeaderState>),
+    Candidate(Box<CandidateState<M::Command>>),
+    Leader(Box<LeaderState<M::Command>>),
     Stopped,
 }
 
@@ -57,59 +57,22 @@ pub enum Timer {
     Fetch,
 }
 
-impl Process for MultiPaxos {
+impl<M: StateMachine> Process for MultiPaxos<M> {
     type Config = MultiPaxosConfig;
-    type Message = Message;
-    type Record = DiskRecord;
-    type Request = KvRequest;
-    type Response = KvResponse;
+    type Message = MessageOf<M>;
+    type Record = RecordOf<M>;
+    type Request = LogRequest<M::Command>;
+    type Response = LogResponse<M::Answer>;
     type Admin = MultiPaxosAdmin;
     type Observation = SlotEvent;
     type Timer = Timer;
 
-    fn start(config: &MultiPaxosConfig, mut boot: Boot<DiskRecord>, ctx: &mut Context<Self>) -> Self {
-        let mut node = MultiPaxos {
-            config: *config,
-            id: ctx.id(),
-            promised: Ballot::NONE,
-            log: SlotLog::default(),
-            snapshot: None,
-            role: Role::Follower,
-            leader: None,
-            last_leader: None,
-            max_ballot: Ballot::NONE,
-            applied: Slot(0),
-            machine: KvMachine::new(config.max_sessions as usize, ctx.has_monitors()),
-            membership: Membership::new(NodeSet::from_node_count(config.members)),
-            catch_up: CatchUpState::default(),
-            journal_rewrite: None,
-            leader_heard_at: None,
-            failed_campaigns: 0,
-        };
-        ctx.observe(SlotEvent::Recovered);
-        // A node with a new disk has lost its promises, so it must not vote (*Paxos Made Live*, §5.1).
-        let lost_promises = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let Some(chosen) = node.recover(boot.take(JournalId::default())).filter(|_| !lost_promises) else {
-            node.stop_node(ctx);
-            return node;
-        };
-        if boot.kind != BootKind::First {
-            // The node may have granted a lease just before the crash.
-            node.leader_heard_at = Some(ctx.now());
-        }
-        node.emit_restored_event(ctx);
-        ctx.observe(SlotEvent::Promised { slot: 0, ballot: node.promised });
-        while node.applied < chosen
-            && let Some((_, command)) = node.log.command_in_slot(node.applied.next())
-        {
-            node.apply(command, ctx);
-        }
-        node.take_snapshot_if_due(ctx);
-        node.arm_election_timer(ctx);
-        node
+    fn start(config: &MultiPaxosConfig, boot: Boot<RecordOf<M>>, ctx: &mut Context<Self>) -> Self {
+        let machine = M::create_empty(config.max_sessions as usize, ctx.has_monitors());
+        MultiPaxos::start_with_machine(config, machine, boot, ctx)
     }
 
-    fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Context<Self>) {
+    fn on_message(&mut self, from: NodeId, message: MessageOf<M>, ctx: &mut Context<Self>) {
         match message {
             _ if matches!(self.role, Role::Stopped) => {}
             Message::Accept { .. } => self.on_accept(from, &message, ctx),
@@ -131,17 +94,23 @@ impl Process for MultiPaxos {
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: KvRequest, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: LogRequest<M::Command>,
+        ctx: &mut Context<Self>,
+    ) {
         let command = match request {
-            KvRequest::Propose(command) => Command::Kv(command),
-            KvRequest::OpenSession => Command::OpenSession,
-            KvRequest::Read { key } if self.config.reads == ReadMode::Slot => Command::Read { key },
-            KvRequest::Read { key } => return self.on_read_request(Read { client, id, key }, ctx),
+            LogRequest::Propose(command) => Command::Kv(command),
+            LogRequest::OpenSession => Command::OpenSession,
+            LogRequest::Read { key } if self.config.reads == ReadMode::Slot => Command::Read { key },
+            LogRequest::Read { key } => return self.on_read_request(Read { client, id, key }, ctx),
         };
         match self.role {
             Role::Stopped => {}
             Role::Leader(_) => self.propose(command, (client, id), ctx),
-            _ => ctx.reply(client, id, KvResponse::NotLeader { leader: self.leader }),
+            _ => ctx.reply(client, id, LogResponse::NotLeader { leader: self.leader }),
         }
     }
 
@@ -216,7 +185,7 @@ impl Process for MultiPaxos {
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
-        Some(self.machine.values(keys))
+        self.machine.list_values(keys)
     }
 
     fn waits_for(&self) -> Option<String> {
@@ -245,9 +214,67 @@ impl Process for MultiPaxos {
     }
 }
 
-impl MultiPaxos {
+impl<M: StateMachine> MultiPaxos<M> {
+    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all nodes.
+    pub fn start_with_machine(
+        config: &MultiPaxosConfig,
+        machine: M,
+        mut boot: Boot<RecordOf<M>>,
+        ctx: &mut Context<Self>,
+    ) -> Self {
+        let mut node = MultiPaxos {
+            config: *config,
+            id: ctx.id(),
+            promised: Ballot::NONE,
+            log: SlotLog::default(),
+            snapshot: None,
+            role: Role::Follower,
+            leader: None,
+            last_leader: None,
+            max_ballot: Ballot::NONE,
+            applied: Slot(0),
+            machine,
+            membership: Membership::new(NodeSet::from_node_count(config.members)),
+            catch_up: CatchUpState::default(),
+            journal_rewrite: None,
+            leader_heard_at: None,
+            failed_campaigns: 0,
+        };
+        ctx.observe(SlotEvent::Recovered);
+        // A node with a new disk has lost its promises, so it must not vote (*Paxos Made Live*, §5.1).
+        let lost_promises = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
+        let Some(chosen) = node.recover(boot.take(JournalId::default())).filter(|_| !lost_promises) else {
+            node.stop_node(ctx);
+            return node;
+        };
+        if boot.kind != BootKind::First {
+            // The node may have granted a lease just before the crash.
+            node.leader_heard_at = Some(ctx.now());
+        }
+        node.emit_restored_event(ctx);
+        ctx.observe(SlotEvent::Promised { slot: 0, ballot: node.promised });
+        while node.applied < chosen
+            && let Some((_, command)) = node.log.command_in_slot(node.applied.next())
+        {
+            node.apply(&command, ctx);
+        }
+        node.take_snapshot_if_due(ctx);
+        node.arm_election_timer(ctx);
+        node
+    }
+
+    /// The state after all applied log entries.
+    pub fn machine(&self) -> &M {
+        &self.machine
+    }
+
+    /// Only the log may change the replicated state. The caller may change other parts of the machine.
+    pub fn machine_mut(&mut self) -> &mut M {
+        &mut self.machine
+    }
+
     /// Returns the last applied slot. Returns `None` if the disk may have lost a promise.
-    fn recover(&mut self, records: Vec<Result<DiskRecord, Damaged>>) -> Option<Slot> {
+    fn recover(&mut self, records: Vec<Result<RecordOf<M>, Damaged>>) -> Option<Slot> {
         let mut last_chosen = Slot(0);
         for record in records {
             let chosen = match record {
@@ -262,7 +289,7 @@ impl MultiPaxos {
                 }
                 Ok(DiskRecord::Learn { first, commands, chosen }) => {
                     for (i, command) in commands.as_slice().iter().enumerate() {
-                        self.store_chosen_command(first.advance_by(i), *command);
+                        self.store_chosen_command(first.advance_by(i), command.clone());
                     }
                     chosen
                 }
@@ -275,7 +302,7 @@ impl MultiPaxos {
                 }
                 Ok(DiskRecord::Kept { accepted, chosen }) => {
                     for proposal in accepted.iter() {
-                        self.log.store_command(proposal.slot, proposal.ballot, proposal.command);
+                        self.log.store_command(proposal.slot, proposal.ballot, proposal.command.clone());
                     }
                     chosen
                 }

@@ -15,7 +15,7 @@ use crate::base::{NodeId, SimTime};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
-use crate::replication::{CommandBatch, KvResponse, PaxosPhase, calculate_lease_duration};
+use crate::replication::{CommandBatch, LogResponse, PaxosPhase, StateMachine, calculate_lease_duration};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingReads {
@@ -29,13 +29,13 @@ pub(super) struct PendingReads {
 
 const MAX_ROUND_STARTS: usize = 64;
 
-impl MultiPaxos {
+impl<M: StateMachine> MultiPaxos<M> {
     pub(super) fn on_read_request(&mut self, read: Read, ctx: &mut Context<Self>) {
         match (&self.role, self.config.reads) {
             (Role::Stopped, _) => {}
             (_, ReadMode::Stale) if self.is_member() => read.send_value(&self.machine, ctx),
             (Role::Leader(_), mode) if mode != ReadMode::Stale => self.serve_read_as_leader(read, ctx),
-            _ => ctx.reply(read.client, read.id, KvResponse::NotLeader { leader: self.leader }),
+            _ => ctx.reply(read.client, read.id, LogResponse::NotLeader { leader: self.leader }),
         }
     }
 

@@ -9,20 +9,24 @@
 
 use std::sync::Arc;
 
-use super::{Bug, Command, DiskRecord, Membership, Message, MultiPaxos, Role, Slot, SlotLog, Timer};
+use super::{
+    Bug, Command, DiskRecord, Membership, Message, MessageOf, MultiPaxos, Role, Slot, SlotLog, Timer,
+};
 use crate::base::{NodeId, SimDuration};
 use crate::monitor::SlotEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::state_digest;
 use crate::protocols::moments;
-use crate::replication::{self, Ballot, CommandBatch, KvResponse, SnapshotTransfer};
+use crate::replication::{
+    self, Ballot, CommandBatch, KvMachine, LogResponse, SnapshotTransfer, StateMachine,
+};
 
 /// The response to a `Fetch` is a single message, because reordered messages would cause repeated fetches.
 pub(super) const MAX_FETCHED: usize = 256;
 const MAX_FETCHES: u32 = 3;
 
-#[derive(Clone, Default, Debug)]
-pub(super) struct CatchUpState {
+#[derive(Clone, Debug)]
+pub(super) struct CatchUpState<M> {
     /// The highest chosen slot that another node has reported, and the ID of the reporting node.
     pub(super) source: Option<(Slot, NodeId)>,
     incoming: Option<SnapshotTransfer>,
@@ -30,10 +34,22 @@ pub(super) struct CatchUpState {
     progress: (Slot, Option<(Slot, u64)>),
     fetches: u32,
     /// The receiver and the snapshot of each unfinished transfer, even if the node has a newer snapshot.
-    outgoing_snapshots: Vec<(NodeId, Arc<Snapshot>)>,
+    outgoing_snapshots: Vec<(NodeId, Arc<Snapshot<M>>)>,
 }
 
-pub type Snapshot = replication::Snapshot<SnapshotMetadata>;
+impl<M> Default for CatchUpState<M> {
+    fn default() -> Self {
+        Self {
+            source: None,
+            incoming: None,
+            progress: (Slot(0), None),
+            fetches: 0,
+            outgoing_snapshots: Vec::new(),
+        }
+    }
+}
+
+pub type Snapshot<M = KvMachine> = replication::Snapshot<SnapshotMetadata, M>;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SnapshotMetadata {
@@ -41,7 +57,7 @@ pub struct SnapshotMetadata {
     pub membership: Membership,
 }
 
-impl MultiPaxos {
+impl<M: StateMachine> MultiPaxos<M> {
     /// The leader of `ballot` has applied all slots up to `chosen`.
     #[inline]
     pub(super) fn learn_chosen_slots(&mut self, chosen: Slot, ballot: Ballot, ctx: &mut Context<Self>) {
@@ -51,7 +67,7 @@ impl MultiPaxos {
         while self.applied < chosen {
             let accepted = self.log.command_in_slot(self.applied.next());
             match accepted.filter(|(accepted, _)| *accepted == ballot) {
-                Some((_, command)) => _ = self.apply(command, ctx),
+                Some((_, command)) => _ = self.apply(&command, ctx),
                 None if self.has_planted_bug(Bug::AppliesPastGaps) => self.applied = self.applied.next(),
                 None => break,
             }
@@ -59,9 +75,13 @@ impl MultiPaxos {
         self.take_snapshot_if_due(ctx);
     }
 
-    pub(super) fn apply(&mut self, command: Command, ctx: &mut Context<Self>) -> Option<KvResponse> {
+    pub(super) fn apply(
+        &mut self,
+        command: &Command<M::Command>,
+        ctx: &mut Context<Self>,
+    ) -> Option<LogResponse<M::Answer>> {
         self.applied = self.applied.next();
-        if let Command::Configure(members) = command {
+        if let Command::Configure(members) = *command {
             let alpha = if self.has_planted_bug(Bug::ConfiguresAtOnce) { 1 } else { self.config.alpha };
             self.membership.schedule_membership_change(Slot(self.applied.0 + alpha), members);
         }
@@ -113,7 +133,7 @@ impl MultiPaxos {
         self.catch_up.incoming.map(|incoming| (Slot(incoming.last), incoming.received))
     }
 
-    pub(super) fn on_fetch_request(&mut self, to: NodeId, request: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_fetch_request(&mut self, to: NodeId, request: &MessageOf<M>, ctx: &mut Context<Self>) {
         let Message::Fetch { chosen, arrived } = *request else { return };
         if chosen < self.log.base {
             return self.send_snapshot_piece(to, arrived, ctx);
@@ -126,7 +146,12 @@ impl MultiPaxos {
         }
     }
 
-    pub(super) fn on_chosen_commands(&mut self, from: NodeId, message: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_chosen_commands(
+        &mut self,
+        from: NodeId,
+        message: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::Chosen { first, ref commands, chosen } = *message else { return };
         if matches!(self.role, Role::Leader(_)) {
             if chosen > self.applied {
@@ -138,7 +163,7 @@ impl MultiPaxos {
             return self.schedule_slot_fetch(chosen, from, ctx);
         }
         let mut applied = (first.0..=self.applied.0).map(Slot).zip(commands.as_slice());
-        let is_equal = |(slot, command): (Slot, &Command)| {
+        let is_equal = |(slot, command): (Slot, &Command<M::Command>)| {
             self.log.command_in_slot(slot).is_none_or(|(_, known)| known == *command)
         };
         assert!(applied.all(is_equal), "at most one command is chosen for a slot");
@@ -149,15 +174,15 @@ impl MultiPaxos {
         let first = self.applied.next();
         for (i, command) in new.as_slice().iter().enumerate() {
             let slot = first.advance_by(i);
-            self.store_chosen_command(slot, *command);
+            self.store_chosen_command(slot, command.clone());
             ctx.observe(SlotEvent::Learned { slot: slot.0, value: command.digest() });
-            self.apply(*command, ctx);
+            self.apply(command, ctx);
         }
         ctx.write(DiskRecord::Learn { first, commands: new, chosen: self.applied });
         self.continue_catch_up(from, chosen, ctx);
     }
 
-    pub(super) fn store_chosen_command(&mut self, slot: Slot, command: Command) {
+    pub(super) fn store_chosen_command(&mut self, slot: Slot, command: Command<M::Command>) {
         assert!(slot > self.applied, "the command of an applied slot never changes");
         let ballot = self.log.command_in_slot(slot).map_or(Ballot::NONE, |(ballot, _)| ballot);
         self.log.store_command(slot, ballot, command);
@@ -197,7 +222,7 @@ impl MultiPaxos {
     fn take_snapshot(&mut self, ctx: &mut Context<Self>) {
         let covers = SnapshotMetadata { last: self.applied, membership: self.membership.clone() };
         let covers_bytes = 24 + self.membership.history.len() as u64 * 16;
-        self.snapshot = Some(Arc::new(Snapshot::new(covers, covers_bytes, self.machine.clone())));
+        self.snapshot = Some(Arc::new(Snapshot::new(covers, covers_bytes, self.machine.create_snapshot())));
         self.log.remove_slots_up_to(Slot(self.applied.0.saturating_sub(self.config.snapshot_keep)));
         self.rewrite_journal(ctx);
         ctx.report_moment(&moments::COMPACTED, None);
@@ -231,7 +256,12 @@ impl MultiPaxos {
         ctx.send(to, Message::Piece { snapshot, offset, length });
     }
 
-    pub(super) fn on_snapshot_piece(&mut self, from: NodeId, message: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_snapshot_piece(
+        &mut self,
+        from: NodeId,
+        message: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::Piece { ref snapshot, offset, length } = *message else { return };
         // A leader learns new slots only from its own proposals, and needs no snapshots from other nodes.
         if snapshot.covers.last <= self.applied || matches!(self.role, Role::Leader(_)) {
@@ -259,7 +289,7 @@ impl MultiPaxos {
         self.continue_catch_up(from, snapshot.covers.last, ctx);
     }
 
-    pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot>) {
+    pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot<M>>) {
         self.membership = snapshot.covers.membership.clone();
         self.machine = snapshot.machine.clone();
         self.applied = snapshot.covers.last;

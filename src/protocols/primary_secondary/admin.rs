@@ -9,7 +9,7 @@ use crate::base::{NodeId, SimTime};
 use crate::process::Context;
 use crate::protocols::member_commands::{COMMAND, admin_commands, parse_admin_command};
 use crate::protocols::moments;
-use crate::replication::payload_sizes;
+use crate::replication::{StateMachine, payload_sizes};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Admin {
@@ -80,7 +80,7 @@ pub(super) struct ForcedFailover {
     statuses: Vec<(NodeId, ReplicaStatus)>,
 }
 
-impl Replica {
+impl<M: StateMachine> Replica<M> {
     pub(super) fn start_handover(&mut self, to: Option<NodeId>, ctx: &mut Context<Self>) {
         let in_sync = self.assignment.in_sync;
         let can_lead = |node: &NodeId| self.config.form != ReplicationMode::InSync || in_sync.contains(*node);

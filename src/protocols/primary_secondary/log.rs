@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::{Bug, DiskRecord, Epoch, Replica, Role};
+use super::{Bug, DiskRecord, Epoch, RecordOf, Replica, Role};
 use crate::base::Damaged;
 use crate::monitor::{LogEvent, PrimarySecondaryEvent};
-use crate::process::Context;
-use crate::protocols::kv_log::hash_value;
+use crate::process::{Context, Payload};
+use crate::protocols::kv_log::{count_extra_bytes, hash_value};
 use crate::protocols::moments;
-use crate::replication::{self, CommandBatch, KvCommand, KvMachine, KvResponse};
+use crate::replication::{self, CommandBatch, KvCommand, KvMachine, LogResponse, StateMachine};
 
 /// Positions are ordered by epoch, then by index. The log with the higher last position is more up to date.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -18,22 +18,28 @@ pub struct Position {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Command {
+pub enum Command<C = KvCommand> {
     /// `Begin` starts each epoch. The commit of the entry `Begin` also commits all entries of earlier epochs.
     Begin,
     OpenSession,
-    Kv(KvCommand),
+    Kv(C),
+}
+
+impl<C: Payload> Command<C> {
+    pub(super) fn count_extra_bytes(&self) -> u32 {
+        if let Command::Kv(command) = self { count_extra_bytes(command) } else { 0 }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Entry {
+pub struct Entry<C = KvCommand> {
     pub epoch: Epoch,
-    pub command: Command,
+    pub command: Command<C>,
 }
 
-pub type Entries = CommandBatch<Entry>;
+pub type Entries<C = KvCommand> = CommandBatch<Entry<C>>;
 
-pub type Snapshot = replication::Snapshot<SnapshotMetadata>;
+pub type Snapshot<M = KvMachine> = replication::Snapshot<SnapshotMetadata, M>;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct SnapshotMetadata {
@@ -43,13 +49,19 @@ pub struct SnapshotMetadata {
 pub(super) const COVERED_RANGE_BYTES: u64 = 16;
 
 /// A snapshot replaces the entries up to `base`.
-#[derive(Clone, Debug, Default)]
-pub struct Log {
+#[derive(Clone, Debug)]
+pub struct Log<C = KvCommand> {
     pub(super) base: Position,
-    pub(super) entries: Vec<Entry>,
+    pub(super) entries: Vec<Entry<C>>,
 }
 
-impl Log {
+impl<C> Default for Log<C> {
+    fn default() -> Self {
+        Log { base: Default::default(), entries: Vec::new() }
+    }
+}
+
+impl<C: Clone> Log<C> {
     #[inline]
     pub fn last_position(&self) -> Position {
         let index = self.base.index + self.entries.len() as u64;
@@ -68,12 +80,12 @@ impl Log {
         self.epoch_at_index(position.index) == Some(position.epoch)
     }
 
-    pub fn entries_from_index(&self, first: u64, max: usize) -> &[Entry] {
+    pub fn entries_from_index(&self, first: u64, max: usize) -> &[Entry<C>] {
         let rest = self.find_entry_offset(first).and_then(|at| self.entries.get(at..)).unwrap_or(&[]);
         &rest[..rest.len().min(max)]
     }
 
-    pub fn replace_entries_from(&mut self, first: u64, entries: &[Entry]) {
+    pub fn replace_entries_from(&mut self, first: u64, entries: &[Entry<C>]) {
         let Some(offset) = self.find_entry_offset(first).filter(|at| *at <= self.entries.len()) else {
             let (base, last) = (self.base, self.last_position());
             panic!("entry {first} does not continue a log from {base:?} to {last:?}");
@@ -102,8 +114,13 @@ impl Log {
     }
 }
 
-impl Replica {
-    pub(super) fn replace_entries_from(&mut self, first: u64, entries: &Entries, ctx: &mut Context<Self>) {
+impl<M: StateMachine> Replica<M> {
+    pub(super) fn replace_entries_from(
+        &mut self,
+        first: u64,
+        entries: &Entries<M::Command>,
+        ctx: &mut Context<Self>,
+    ) {
         self.log.replace_entries_from(first, entries.as_slice());
         // Pending disk writes contain the replaced entries, and do not make the new entries durable.
         self.durable = self.durable.min(first - 1);
@@ -121,7 +138,7 @@ impl Replica {
         self.unsynced.push_back((ctx.persist(self.create_epoch_record()), self.log.last_position().index));
     }
 
-    fn create_epoch_record(&self) -> DiskRecord {
+    fn create_epoch_record(&self) -> RecordOf<M> {
         let last = self.log.last_position().epoch;
         let forgets = self.config.bugs.has_bug(Bug::ForgetsEpoch) && last < self.epoch;
         let (epoch, primary) = if forgets { (last, None) } else { (self.epoch, self.primary) };
@@ -141,7 +158,7 @@ impl Replica {
         if index >= self.commit {
             return;
         }
-        self.reset_state_machine(ctx);
+        self.reset_state_machine();
         if let Some(snapshot) = self.snapshot.clone() {
             let next = snapshot.covers.last.index + 1;
             self.restore_snapshot(snapshot);
@@ -151,14 +168,14 @@ impl Replica {
         self.commit_entries_up_to(index, ctx);
     }
 
-    fn reset_state_machine(&mut self, ctx: &Context<Self>) {
-        self.machine = KvMachine::new(self.config.max_sessions as usize, ctx.has_monitors());
+    fn reset_state_machine(&mut self) {
+        self.machine = self.initial_machine.clone();
         self.commit = 0;
     }
 
     pub(super) fn discard_log_and_snapshot(&mut self, ctx: &mut Context<Self>) {
         (self.log, self.snapshot) = (Log::default(), None);
-        self.reset_state_machine(ctx);
+        self.reset_state_machine();
         ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
         self.rewrite_journal(ctx);
     }
@@ -166,7 +183,7 @@ impl Replica {
     pub(super) fn commit_entries_up_to(&mut self, index: u64, ctx: &mut Context<Self>) {
         assert!(index <= self.log.last_position().index, "the commit index never exceeds the last index");
         while self.commit < index {
-            let Some(&entry) = self.log.entries_from_index(self.commit + 1, 1).first() else { break };
+            let Some(entry) = self.log.entries_from_index(self.commit + 1, 1).first().cloned() else { break };
             self.commit += 1;
             let response = self.apply(&entry);
             if ctx.has_monitors() {
@@ -186,12 +203,12 @@ impl Replica {
         }
     }
 
-    fn apply(&mut self, entry: &Entry) -> Option<KvResponse> {
+    fn apply(&mut self, entry: &Entry<M::Command>) -> Option<LogResponse<M::Answer>> {
         let repeats = self.config.bugs.has_bug(Bug::RepeatsCommands);
         match &entry.command {
             Command::Begin => None,
-            Command::OpenSession => Some(KvResponse::Opened(self.machine.sessions.open_session())),
-            Command::Kv(command) if repeats => Some(KvResponse::Done(self.machine.execute(command.op))),
+            Command::OpenSession => Some(LogResponse::Opened(self.machine.sessions_mut()?.open_session())),
+            Command::Kv(command) if repeats => self.machine.apply_without_session(command),
             Command::Kv(command) => self.machine.apply(command),
         }
     }
@@ -213,7 +230,8 @@ impl Replica {
     fn take_snapshot(&mut self, ctx: &mut Context<Self>) {
         let Some(epoch) = self.log.epoch_at_index(self.commit) else { return };
         let covers = SnapshotMetadata { last: Position { epoch, index: self.commit } };
-        self.snapshot = Some(Arc::new(Snapshot::new(covers, COVERED_RANGE_BYTES, self.machine.clone())));
+        self.snapshot =
+            Some(Arc::new(Snapshot::new(covers, COVERED_RANGE_BYTES, self.machine.create_snapshot())));
         let max = if let Role::Primary(own) = &self.role { own.last_removable_index() } else { u64::MAX };
         self.log.remove_entries_up_to(max.min(self.commit.saturating_sub(self.config.log_keep)));
         self.rewrite_journal(ctx);
@@ -230,7 +248,7 @@ impl Replica {
         self.unsynced.push_back((ticket, self.log.last_position().index));
     }
 
-    pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot>) {
+    pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot<M>>) {
         self.machine = snapshot.machine.clone();
         self.commit = snapshot.covers.last.index;
         self.snapshot = Some(snapshot);
@@ -244,7 +262,7 @@ impl Replica {
     }
 
     /// Returns the commit index, or `None` if a durable record is unreadable or missing.
-    pub(super) fn recover(&mut self, records: Vec<Result<DiskRecord, Damaged>>) -> Option<u64> {
+    pub(super) fn recover(&mut self, records: Vec<Result<RecordOf<M>, Damaged>>) -> Option<u64> {
         let mut commit = 0;
         for record in records {
             match record {

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use super::{Assignment, Entries, Epoch, Position, Snapshot};
 use crate::base::NodeId;
 use crate::concat_slices;
-use crate::replication::{KvRequest, KvResponse, payload_sizes};
+use crate::process::Payload;
+use crate::replication::{KvCommand, KvRequest, KvResponse, StateMachine, payload_sizes};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Message {
+pub enum Message<C = KvCommand, S = Snapshot> {
     /// `beat` increases with each heartbeat, so supervisors can ignore delayed heartbeats.
     Heartbeat { beat: u64, status: ReplicaStatus },
     /// The message contains the latest primary and in-sync set that the sender knows.
@@ -19,7 +20,7 @@ pub enum Message {
     Told { request_id: u64, response: KvResponse },
     /// The primary replicates the entries after `prev`. An `Append` without entries is a heartbeat.
     /// `incarnation` counts the receiver's starts, and is 0 while the primary does not know the commit index.
-    Append { epoch: Epoch, prev: Position, entries: Entries, commit: u64, round: u64, incarnation: u64 },
+    Append { epoch: Epoch, prev: Position, entries: Entries<C>, commit: u64, round: u64, incarnation: u64 },
     /// A secondary responds to an `Append` or to a complete snapshot.
     Appended { epoch: Epoch, round: u64, incarnation: u64, has_all_data: bool, result: AppendResult },
     /// The sender rejects a message, because the sender knows a later epoch or is not the primary.
@@ -27,7 +28,7 @@ pub enum Message {
     /// A polling secondary requests the entries after a position.
     Fetch { epoch: Epoch, after: Position },
     /// The primary sends a chunk of a snapshot. The receiver installs the snapshot after the last chunk.
-    InstallSnapshot { epoch: Epoch, snapshot: Arc<Snapshot>, offset: u64, length: u32 },
+    InstallSnapshot { epoch: Epoch, snapshot: Arc<S>, offset: u64, length: u32 },
     /// `received` counts the bytes that arrived without a gap.
     SnapshotReceived { epoch: Epoch, last: u64, received: u64 },
     /// A forced failover requests the status of each replica.
@@ -57,10 +58,10 @@ pub enum AppendResult {
 
 /// `Entries` replaces the log from index `first` on, and `Snapshot` replaces the entries up to `base`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum DiskRecord {
+pub enum DiskRecord<C = KvCommand, S = Snapshot> {
     Epoch { epoch: Epoch, primary: Option<NodeId>, has_all_data: bool },
-    Entries { first: u64, entries: Entries, commit: u64 },
-    Snapshot { snapshot: Arc<Snapshot>, base: Position },
+    Entries { first: u64, entries: Entries<C>, commit: u64 },
+    Snapshot { snapshot: Arc<S>, base: Position },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -74,6 +75,9 @@ pub enum Timer {
     Supervise,
 }
 
+pub type MessageOf<M> = Message<<M as StateMachine>::Command, Snapshot<M>>;
+pub type RecordOf<M> = DiskRecord<<M as StateMachine>::Command, Snapshot<M>>;
+
 impl Message {
     pub const KINDS: &'static [&'static str] = concat_slices![
         &["Heartbeat", "Assigned", "Ask", "Told", "Append", "Appended", "Deposed", "Fetch"],
@@ -83,20 +87,24 @@ impl Message {
 
 const ENTRY_BYTES: u32 = 45;
 
-payload_sizes! { Message:
+fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
+    entries.as_slice().iter().map(|entry| ENTRY_BYTES + entry.command.count_extra_bytes()).sum()
+}
+
+payload_sizes! { impl[M: StateMachine] MessageOf<M> as Message:
     Heartbeat | SoFar => 34,
     Assigned | HowFar => 9,
     Ask { request } => 8 + request.size(),
     Told { response } => 8 + response.size(),
-    Append { entries } => 49 + entries.len() as u32 * ENTRY_BYTES,
+    Append { entries } => 49 + count_entry_bytes(entries),
     Appended => 43,
     Deposed | Follow => 13,
     Fetch | SnapshotReceived => 25,
     InstallSnapshot { length } => length.saturating_add(33),
 }
 
-payload_sizes! { DiskRecord:
+payload_sizes! { impl[M: StateMachine] RecordOf<M> as DiskRecord:
     Epoch => 15,
-    Entries { entries } => 17 + entries.len() as u32 * ENTRY_BYTES,
+    Entries { entries } => 17 + count_entry_bytes(entries),
     Snapshot { snapshot } => u32::try_from(snapshot.size + 16).unwrap_or(u32::MAX),
 }

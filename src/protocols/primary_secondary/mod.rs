@@ -28,7 +28,7 @@ mod tests;
 use admin::{ForcedFailover, Handover};
 use config::{AckTimeoutFallback, ReplicationMode};
 use log::{Command, Entries, Entry, Log, Position, Snapshot, SnapshotMetadata};
-use message::{AppendResult, DiskRecord, ReplicaStatus, Timer};
+use message::{AppendResult, DiskRecord, MessageOf, RecordOf, ReplicaStatus, Timer};
 use primary::PrimaryState;
 use reads::PendingReads;
 use replica::{Role, WITH_DATA};

@@ -6,7 +6,8 @@
 use std::cell::RefCell;
 
 use super::{
-    Admin, Assignment, Config, DiskRecord, Message, Replica, ReplicationMode, Supervisor, Timer, WITH_DATA,
+    Admin, Assignment, Config, Message, MessageOf, RecordOf, Replica, ReplicationMode, Supervisor, Timer,
+    WITH_DATA,
 };
 use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
 use crate::history::Value;
@@ -15,7 +16,7 @@ use crate::process::{
     AbstractState, Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
     renumber_nodes_in_text,
 };
-use crate::replication::{KvRequest, KvResponse};
+use crate::replication::{KvRequest, KvResponse, LogRequest, LogResponse, StateMachine};
 
 pub trait SupervisorProtocol: Process<Request = KvRequest, Response = KvResponse> {
     const VOTE_BYTES: u64;
@@ -28,18 +29,21 @@ pub trait SupervisorProtocol: Process<Request = KvRequest, Response = KvResponse
 pub trait DataNode:
     Process<
         Config = Config,
-        Message = Message,
-        Record = DiskRecord,
-        Request = KvRequest,
-        Response = KvResponse,
+        Message = MessageOf<Self::Machine>,
+        Record = RecordOf<Self::Machine>,
+        Request = LogRequest<<Self::Machine as StateMachine>::Command>,
+        Response = LogResponse<<Self::Machine as StateMachine>::Answer>,
         Admin = Admin,
         Observation = PrimarySecondaryEvent,
         Timer = Timer,
     >
 {
+    type Machine: StateMachine;
 }
 
-impl DataNode for Replica {}
+impl<M: StateMachine> DataNode for Replica<M> {
+    type Machine = M;
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ClusterConfig<C> {
@@ -62,16 +66,16 @@ enum NodeRole<R, G> {
 struct ReplicaOutputWrapper;
 
 impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, R> for ReplicaOutputWrapper {
-    fn wrap_message(&self, inner: Message) -> Either<Message, G::Message> {
+    fn wrap_message(&self, inner: R::Message) -> Either<R::Message, G::Message> {
         Either::First(inner)
     }
-    fn wrap_record(&self, inner: DiskRecord) -> Either<DiskRecord, G::Record> {
+    fn wrap_record(&self, inner: R::Record) -> Either<R::Record, G::Record> {
         Either::First(inner)
     }
     fn wrap_timer(&self, inner: Timer) -> Either<Timer, G::Timer> {
         Either::First(inner)
     }
-    fn wrap_response(&self, inner: KvResponse) -> KvResponse {
+    fn wrap_response(&self, inner: R::Response) -> R::Response {
         inner
     }
     fn wrap_observation(&self, inner: PrimarySecondaryEvent) -> Option<PrimarySecondaryEvent> {
@@ -88,17 +92,17 @@ struct GroupOutputWrapper {
 }
 
 impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, G> for GroupOutputWrapper {
-    fn wrap_message(&self, inner: G::Message) -> Either<Message, G::Message> {
+    fn wrap_message(&self, inner: G::Message) -> Either<R::Message, G::Message> {
         Either::Second(inner)
     }
-    fn wrap_record(&self, inner: G::Record) -> Either<DiskRecord, G::Record> {
+    fn wrap_record(&self, inner: G::Record) -> Either<R::Record, G::Record> {
         Either::Second(inner)
     }
     fn wrap_timer(&self, inner: G::Timer) -> Either<Timer, G::Timer> {
         Either::Second(inner)
     }
-    fn wrap_response(&self, inner: KvResponse) -> KvResponse {
-        inner
+    fn wrap_response(&self, _: KvResponse) -> R::Response {
+        unreachable!("`route_response` sends no response of a supervisor to a client")
     }
     fn wrap_observation(&self, _: G::Observation) -> Option<PrimarySecondaryEvent> {
         None
@@ -129,10 +133,10 @@ impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, G
 
 impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
     type Config = ClusterConfig<G::Config>;
-    type Message = Either<Message, G::Message>;
-    type Record = Either<DiskRecord, G::Record>;
-    type Request = KvRequest;
-    type Response = KvResponse;
+    type Message = Either<R::Message, G::Message>;
+    type Record = Either<R::Record, G::Record>;
+    type Request = R::Request;
+    type Response = R::Response;
     type Admin = Admin;
     type Observation = PrimarySecondaryEvent;
     type Timer = Either<Timer, G::Timer>;
@@ -140,27 +144,7 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
     const RECOVERS: bool = true;
 
     fn start(config: &Self::Config, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
-        let ClusterConfig { replicas: cluster, group } = config;
-        if ctx.id().0 < cluster.replicas {
-            let own = boot.select_nested_process_records(Some, |r| {
-                if let Either::First(own) = r { Some(own.clone()) } else { None }
-            });
-            let replica = ctx.run_process(&ReplicaOutputWrapper, |ctx| R::start(cluster, own, ctx));
-            return PrimarySecondary { config: *cluster, role: NodeRole::Replica(replica) };
-        }
-        let own = boot.select_nested_process_records(Some, |r| {
-            if let Either::Second(own) = r { Some(own.clone()) } else { None }
-        });
-        let supervisor = ctx.run_process(&ReplicaOutputWrapper, |ctx: &mut Context<R>| {
-            Box::new(Supervisor::start(cluster, boot.incarnation, ctx))
-        });
-        let (id, first, local_responses) = (ctx.id(), cluster.replicas, RefCell::default());
-        let scope = GroupOutputWrapper { id, first, local_responses };
-        let group = ctx.run_process(&scope, |ctx| G::start(group, own, ctx));
-        let role = NodeRole::Supervisor { supervisor, group, scope };
-        let mut node = PrimarySecondary { config: *cluster, role };
-        node.execute_local_requests(ctx);
-        node
+        PrimarySecondary::start_node(config, &boot, R::start, ctx)
     }
 
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
@@ -192,7 +176,7 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: KvRequest, ctx: &mut Context<Self>) {
+    fn on_request(&mut self, client: ClientId, id: RequestId, request: R::Request, ctx: &mut Context<Self>) {
         ctx.run_process(&ReplicaOutputWrapper, |ctx: &mut Context<R>| match &mut self.role {
             NodeRole::Replica(replica) => replica.on_request(client, id, request, ctx),
             NodeRole::Supervisor { supervisor, .. } => supervisor.on_request(client, id, ctx),
@@ -288,7 +272,41 @@ fn read_stored_assignment<G: SupervisorProtocol>(group: &G) -> Option<Option<Ass
 }
 
 impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
-    fn as_replica(&self) -> Option<&R> {
+    /// `start_replica` starts the node if the node is a replica.
+    pub fn start_node(
+        config: &ClusterConfig<G::Config>,
+        boot: &Boot<Either<R::Record, G::Record>>,
+        start_replica: impl FnOnce(&Config, Boot<R::Record>, &mut Context<R>) -> R,
+        ctx: &mut Context<Self>,
+    ) -> Self {
+        let ClusterConfig { replicas: cluster, group } = config;
+        if ctx.id().0 < cluster.replicas {
+            let own = boot.select_nested_process_records(Some, |r| {
+                if let Either::First(own) = r { Some(own.clone()) } else { None }
+            });
+            let replica = ctx.run_process(&ReplicaOutputWrapper, |ctx| start_replica(cluster, own, ctx));
+            return PrimarySecondary { config: *cluster, role: NodeRole::Replica(replica) };
+        }
+        let own = boot.select_nested_process_records(Some, |r| {
+            if let Either::Second(own) = r { Some(own.clone()) } else { None }
+        });
+        let supervisor = ctx.run_process(&ReplicaOutputWrapper, |ctx: &mut Context<R>| {
+            Box::new(Supervisor::start(cluster, boot.incarnation, ctx))
+        });
+        let (id, first, local_responses) = (ctx.id(), cluster.replicas, RefCell::default());
+        let scope = GroupOutputWrapper { id, first, local_responses };
+        let group = ctx.run_process(&scope, |ctx| G::start(group, own, ctx));
+        let role = NodeRole::Supervisor { supervisor, group, scope };
+        let mut node = PrimarySecondary { config: *cluster, role };
+        node.execute_local_requests(ctx);
+        node
+    }
+
+    pub fn as_replica_mut(&mut self) -> Option<&mut R> {
+        if let NodeRole::Replica(replica) = &mut self.role { Some(replica) } else { None }
+    }
+
+    pub fn as_replica(&self) -> Option<&R> {
         if let NodeRole::Replica(replica) = &self.role { Some(replica) } else { None }
     }
 

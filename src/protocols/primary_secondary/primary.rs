@@ -11,24 +11,24 @@
 use std::collections::VecDeque;
 
 use super::{
-    AckTimeoutFallback, AppendResult, Bug, Command, Config, Entries, Entry, Handover, Message, PendingReads,
-    Position, Replica, ReplicationMode, Role, SnapshotMetadata, Timer,
+    AckTimeoutFallback, AppendResult, Bug, Command, Config, Entries, Entry, Handover, Message, MessageOf,
+    PendingReads, Position, Replica, ReplicationMode, Role, SnapshotMetadata, Timer,
 };
 use crate::base::{NodeId, SimTime};
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::Context;
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
-use crate::replication::{KvRequest, KvResponse, LogTransferMode, NodeSet};
+use crate::replication::{LogRequest, LogResponse, LogTransferMode, NodeSet, StateMachine};
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct PrimaryState {
-    pub(super) progress: Vec<SecondaryProgress>,
+#[derive(Clone, Debug)]
+pub(super) struct PrimaryState<M: StateMachine> {
+    pub(super) progress: Vec<SecondaryProgress<M>>,
     pub(super) first_index: u64,
     since: SimTime,
     /// The index of each uncommitted entry, the time of its append, and the client that requested the entry.
     uncommitted: VecDeque<(u64, SimTime, Option<RequestOrigin>)>,
-    delayed_writes: Vec<(RequestOrigin, KvRequest)>,
+    delayed_writes: Vec<(RequestOrigin, LogRequest<M::Command>)>,
     pub(super) reads: PendingReads,
     rejoining: Option<Rejoining>,
     change_requested_at: SimTime,
@@ -48,7 +48,7 @@ struct Rejoining {
     hard_stop_since: Option<SimTime>,
 }
 
-impl PrimaryState {
+impl<M: StateMachine> PrimaryState<M> {
     pub(super) fn take_client(&mut self, index: u64) -> Option<RequestOrigin> {
         self.uncommitted.front().filter(|(first, ..)| *first == index)?;
         self.uncommitted.pop_front()?.2
@@ -63,7 +63,7 @@ impl PrimaryState {
     }
 }
 
-impl Replica {
+impl<M: StateMachine> Replica<M> {
     pub(super) fn become_primary(&mut self, ctx: &mut Context<Self>) {
         let (now, last) = (ctx.now(), self.log.last_position().index);
         self.role = Role::Primary(Box::new(PrimaryState {
@@ -73,7 +73,13 @@ impl Replica {
             // A response to an earlier incarnation of the primary never confirms reads.
             reads: PendingReads { round: self.incarnation << 32, ..PendingReads::default() },
             change_requested_at: now,
-            ..PrimaryState::default()
+            uncommitted: VecDeque::new(),
+            delayed_writes: Vec::new(),
+            rejoining: None,
+            handover: None,
+            has_fallen_back: false,
+            assumes_agreement: false,
+            ignored: NodeSet::EMPTY,
         }));
         self.verified_epoch = Some(self.epoch);
         ctx.cancel_timer(Timer::Poll);
@@ -95,30 +101,40 @@ impl Replica {
         let reads = reads.in_round.into_iter().chain(reads.queued).map(|(read, _)| (read.client, read.id));
         let leader = self.primary.filter(|primary| *primary != self.id);
         for (client, id) in writes.chain(delayed).chain(reads) {
-            ctx.reply(client, id, KvResponse::NotLeader { leader });
+            ctx.reply(client, id, LogResponse::NotLeader { leader });
         }
         ctx.report_moment(&moments::DEPOSED, leader);
     }
 
-    pub(super) fn on_write_request(&mut self, caller: RequestOrigin, op: KvRequest, ctx: &mut Context<Self>) {
+    pub(super) fn on_write_request(
+        &mut self,
+        caller: RequestOrigin,
+        op: LogRequest<M::Command>,
+        ctx: &mut Context<Self>,
+    ) {
         let rejects_writes = self.has_too_few_in_sync_replicas()
             || self.has_ack_timed_out(AckTimeoutFallback::Refuse, ctx.now());
         let Role::Primary(primary) = &mut self.role else { return };
         if primary.handover.is_some() || rejects_writes {
-            return ctx.reply(caller.0, caller.1, KvResponse::NotLeader { leader: None });
+            return ctx.reply(caller.0, caller.1, LogResponse::NotLeader { leader: None });
         }
         if primary.delays_new_writes() {
             return primary.delayed_writes.push((caller, op));
         }
         let command = match op {
-            KvRequest::OpenSession => Command::OpenSession,
-            KvRequest::Propose(command) => Command::Kv(command),
-            KvRequest::Read { .. } => return,
+            LogRequest::OpenSession => Command::OpenSession,
+            LogRequest::Propose(command) => Command::Kv(command),
+            LogRequest::Read { .. } => return,
         };
         self.propose(command, Some(caller), ctx);
     }
 
-    fn propose(&mut self, command: Command, caller: Option<RequestOrigin>, ctx: &mut Context<Self>) {
+    fn propose(
+        &mut self,
+        command: Command<M::Command>,
+        caller: Option<RequestOrigin>,
+        ctx: &mut Context<Self>,
+    ) {
         let last = self.log.last_position();
         assert!(last.epoch <= self.epoch, "epochs never decrease along the log");
         self.replace_entries_from(last.index + 1, &Entries::One(Entry { epoch: self.epoch, command }), ctx);
@@ -199,7 +215,12 @@ impl Replica {
         ctx.send(node, Message::InstallSnapshot { epoch: self.epoch, snapshot, offset, length });
     }
 
-    pub(super) fn on_snapshot_received(&mut self, from: NodeId, message: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_snapshot_received(
+        &mut self,
+        from: NodeId,
+        message: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::SnapshotReceived { last, received, .. } = *message else { return };
         let Role::Primary(primary) = &mut self.role else { return };
         let progress = &mut primary.progress[from.index()];
@@ -232,7 +253,12 @@ impl Replica {
         self.send_append_message(from, ctx);
     }
 
-    pub(super) fn on_append_response(&mut self, from: NodeId, response: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_append_response(
+        &mut self,
+        from: NodeId,
+        response: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::Appended { epoch, round, incarnation, has_all_data, result } = *response else { return };
         let last = self.log.last_position().index;
         let is_outdated = epoch != self.epoch && !self.config.bugs.has_bug(Bug::CountsOldAcknowledgements);
@@ -459,14 +485,14 @@ impl Replica {
     }
 }
 
-#[derive(Clone, Default, Debug)]
-pub(super) struct SecondaryProgress {
+#[derive(Clone, Debug)]
+pub(super) struct SecondaryProgress<M> {
     /// The incarnation is 0 before the first response of the secondary.
     pub(super) incarnation: u64,
     pub(super) has_all_data: bool,
     pub(super) matched: u64,
     next: u64,
-    sending: LogTransferMode<SnapshotMetadata>,
+    sending: LogTransferMode<SnapshotMetadata, M>,
     /// The maximum number of unacknowledged entries, which shrinks after a log conflict and then grows again.
     window: u64,
     pub(super) round: u64,
@@ -474,9 +500,19 @@ pub(super) struct SecondaryProgress {
     retry_rejoin_at: SimTime,
 }
 
-impl SecondaryProgress {
+impl<M> SecondaryProgress<M> {
     fn new(config: &Config, last: u64) -> Self {
-        Self { next: last + 1, window: initial_send_window(config), has_responded: true, ..Self::default() }
+        Self {
+            next: last + 1,
+            window: initial_send_window(config),
+            has_responded: true,
+            incarnation: 0,
+            has_all_data: false,
+            matched: 0,
+            sending: LogTransferMode::Probe,
+            round: 0,
+            retry_rejoin_at: SimTime::ZERO,
+        }
     }
 
     fn count_entries_in_flight(&self) -> u64 {

@@ -11,6 +11,7 @@ use super::{Replica, ReplicationMode, Role};
 use crate::base::{NodeId, SimTime};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
+use crate::replication::StateMachine;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingReads {
@@ -19,7 +20,7 @@ pub(super) struct PendingReads {
     pub(super) in_round: Vec<(Read, SimTime)>,
 }
 
-impl Replica {
+impl<M: StateMachine> Replica<M> {
     pub(super) fn queue_read(&mut self, read: Read, ctx: &mut Context<Self>) {
         let Role::Primary(primary) = &mut self.role else { return };
         primary.reads.queued.push((read, ctx.now()));

@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{
-    AckTimeoutFallback, Admin, AppendResult, Assignment, Bug, Config, DiskRecord, Epoch, ForcedFailover, Log,
-    Message, PrimaryState, ReadMode, ReplicaStatus, ReplicationMode, Snapshot, SupervisorClient, Timer,
+    AckTimeoutFallback, Admin, AppendResult, Assignment, Bug, Config, Epoch, ForcedFailover, Log, Message,
+    MessageOf, PrimaryState, ReadMode, RecordOf, ReplicaStatus, ReplicationMode, Snapshot, SupervisorClient,
+    Timer,
 };
 use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::Value;
@@ -13,12 +14,12 @@ use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
-use crate::replication::{KvMachine, KvRequest, KvResponse, NodeSet, SnapshotTransfer};
+use crate::replication::{KvMachine, LogRequest, LogResponse, NodeSet, SnapshotTransfer, StateMachine};
 
 pub(super) const WITH_DATA: &str = "replicas that hold their data";
 
 #[derive(Clone, Debug)]
-pub struct Replica {
+pub struct Replica<M: StateMachine = KvMachine> {
     pub(super) config: Config,
     pub(super) id: NodeId,
 
@@ -26,11 +27,11 @@ pub struct Replica {
     pub(super) epoch: Epoch,
     pub(super) primary: Option<NodeId>,
     pub(super) has_all_data: bool,
-    pub(super) log: Log,
-    pub(super) snapshot: Option<Arc<Snapshot>>,
+    pub(super) log: Log<M::Command>,
+    pub(super) snapshot: Option<Arc<Snapshot<M>>>,
 
     // Volatile state.
-    pub(super) role: Role,
+    pub(super) role: Role<M>,
     pub(super) assignment: Assignment,
     pub(super) register_client: SupervisorClient,
     pub(super) knows_assignment: bool,
@@ -41,7 +42,9 @@ pub struct Replica {
     pub(super) compaction: Option<Ticket>,
     /// All entries up to `commit` are committed and applied.
     pub(super) commit: u64,
-    pub(super) machine: KvMachine,
+    pub(super) machine: M,
+    /// The state before the first entry, to which the replica returns if it discards applied entries.
+    pub(super) initial_machine: M,
     /// `previous_primary` is `None` if the previous primary announced its own successor.
     pub(super) previous_primary: Option<NodeId>,
     /// `verified_epoch` is the latest epoch in which the log matched the log of the primary.
@@ -55,62 +58,29 @@ pub struct Replica {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Role {
+pub(super) enum Role<M: StateMachine> {
     Secondary,
-    Primary(Box<PrimaryState>),
+    Primary(Box<PrimaryState<M>>),
     /// A replica stops after a failed write or an unreadable record.
     Stopped,
 }
 
-impl Process for Replica {
+impl<M: StateMachine> Process for Replica<M> {
     type Config = Config;
-    type Message = Message;
-    type Record = DiskRecord;
-    type Request = KvRequest;
-    type Response = KvResponse;
+    type Message = MessageOf<M>;
+    type Record = RecordOf<M>;
+    type Request = LogRequest<M::Command>;
+    type Response = LogResponse<M::Answer>;
     type Admin = Admin;
     type Observation = PrimarySecondaryEvent;
     type Timer = Timer;
 
-    fn start(config: &Config, mut boot: Boot<DiskRecord>, ctx: &mut Context<Self>) -> Self {
-        let mut node = Replica::new(config, boot.incarnation, ctx);
-        ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
-        let (is_first, is_replaced) = (boot.kind == BootKind::First, boot.kind == BootKind::Replacement);
-        match node.recover(boot.take(JournalId::default())) {
-            Some(commit) if !is_replaced => node.resume_with_recovered_log(commit, ctx),
-            Some(_) => {
-                (node.epoch, node.primary, node.has_all_data) = (Epoch(0), None, false);
-                ctx.observe(PrimarySecondaryEvent::Whole(false));
-                node.discard_log_and_snapshot(ctx);
-            }
-            None => {
-                ctx.observe(PrimarySecondaryEvent::Whole(false));
-                node.stop_node(ctx);
-                return node;
-            }
-        }
-        // Without supervisors, a replica cannot ask for the latest assignment.
-        node.knows_assignment = is_first || config.supervisors == 0;
-        // A replica without a durable epoch has sent no messages, so it starts like a new replica.
-        if is_first || config.supervisors == 0 && node.has_all_data && node.epoch == Epoch(0) {
-            (node.epoch, node.primary) = (node.assignment.epoch, node.assignment.primary);
-            node.persist_epoch(ctx);
-        }
-        node.emit_role_event(monitor::Role::Follower, ctx);
-        if node.knows_assignment {
-            node.become_primary_if_appointed(ctx);
-        } else {
-            node.register_client.request_assignment(ctx);
-        }
-        node.send_heartbeats(ctx);
-        node.schedule_primary_poll(ctx);
-        if !is_first {
-            node.schedule_primary_notification(ctx);
-        }
-        node
+    fn start(config: &Config, boot: Boot<RecordOf<M>>, ctx: &mut Context<Self>) -> Self {
+        let machine = M::create_empty(config.max_sessions as usize, ctx.has_monitors());
+        Replica::start_with_machine(config, machine, boot, ctx)
     }
 
-    fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Context<Self>) {
+    fn on_message(&mut self, from: NodeId, message: MessageOf<M>, ctx: &mut Context<Self>) {
         if matches!(self.role, Role::Stopped) {
             return;
         }
@@ -168,17 +138,23 @@ impl Process for Replica {
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: KvRequest, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: LogRequest<M::Command>,
+        ctx: &mut Context<Self>,
+    ) {
         match (&self.role, request) {
             (Role::Stopped, _) => {}
-            (_, KvRequest::Read { key }) if self.can_read_locally() => {
+            (_, LogRequest::Read { key }) if self.can_read_locally() => {
                 Read { client, id, key }.send_value(&self.machine, ctx);
             }
-            (Role::Primary(_), KvRequest::Read { key }) => self.queue_read(Read { client, id, key }, ctx),
+            (Role::Primary(_), LogRequest::Read { key }) => self.queue_read(Read { client, id, key }, ctx),
             (Role::Primary(_), request) => self.on_write_request((client, id), request, ctx),
             (Role::Secondary, _) => {
                 let leader = self.primary.filter(|primary| *primary != self.id);
-                ctx.reply(client, id, KvResponse::NotLeader { leader });
+                ctx.reply(client, id, LogResponse::NotLeader { leader });
             }
         }
     }
@@ -278,7 +254,7 @@ impl Process for Replica {
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
-        Some(self.machine.values(keys))
+        self.machine.list_values(keys)
     }
 
     fn waits_for(&self) -> Option<String> {
@@ -304,8 +280,62 @@ impl Process for Replica {
     }
 }
 
-impl Replica {
-    fn new(config: &Config, restarts: u64, ctx: &Context<Self>) -> Self {
+impl<M: StateMachine> Replica<M> {
+    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all nodes.
+    pub fn start_with_machine(
+        config: &Config,
+        machine: M,
+        mut boot: Boot<RecordOf<M>>,
+        ctx: &mut Context<Self>,
+    ) -> Self {
+        let mut node = Replica::new(config, machine, boot.incarnation, ctx);
+        ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
+        let (is_first, is_replaced) = (boot.kind == BootKind::First, boot.kind == BootKind::Replacement);
+        match node.recover(boot.take(JournalId::default())) {
+            Some(commit) if !is_replaced => node.resume_with_recovered_log(commit, ctx),
+            Some(_) => {
+                (node.epoch, node.primary, node.has_all_data) = (Epoch(0), None, false);
+                ctx.observe(PrimarySecondaryEvent::Whole(false));
+                node.discard_log_and_snapshot(ctx);
+            }
+            None => {
+                ctx.observe(PrimarySecondaryEvent::Whole(false));
+                node.stop_node(ctx);
+                return node;
+            }
+        }
+        // Without supervisors, a replica cannot ask for the latest assignment.
+        node.knows_assignment = is_first || config.supervisors == 0;
+        // A replica without a durable epoch has sent no messages, so it starts like a new replica.
+        if is_first || config.supervisors == 0 && node.has_all_data && node.epoch == Epoch(0) {
+            (node.epoch, node.primary) = (node.assignment.epoch, node.assignment.primary);
+            node.persist_epoch(ctx);
+        }
+        node.emit_role_event(monitor::Role::Follower, ctx);
+        if node.knows_assignment {
+            node.become_primary_if_appointed(ctx);
+        } else {
+            node.register_client.request_assignment(ctx);
+        }
+        node.send_heartbeats(ctx);
+        node.schedule_primary_poll(ctx);
+        if !is_first {
+            node.schedule_primary_notification(ctx);
+        }
+        node
+    }
+
+    /// The state after all applied log entries.
+    pub fn machine(&self) -> &M {
+        &self.machine
+    }
+
+    /// Only the log may change the replicated state. The caller may change other parts of the machine.
+    pub fn machine_mut(&mut self) -> &mut M {
+        &mut self.machine
+    }
+
+    fn new(config: &Config, machine: M, restarts: u64, ctx: &Context<Self>) -> Self {
         let supervisors = config.supervisor_ids().collect();
         let request_timeout = config.heartbeat_interval.min(SimDuration::from_ms(500));
         Replica {
@@ -325,7 +355,8 @@ impl Replica {
             unsynced: VecDeque::new(),
             compaction: None,
             commit: 0,
-            machine: KvMachine::new(config.max_sessions as usize, ctx.has_monitors()),
+            initial_machine: machine.clone(),
+            machine,
             previous_primary: None,
             verified_epoch: None,
             incoming_snapshot: None,
@@ -340,7 +371,7 @@ impl Replica {
         ReplicaStatus { epoch: self.epoch, last: self.log.last_position(), has_all_data: self.has_all_data }
     }
 
-    pub(super) fn other_replicas(&self) -> impl Iterator<Item = NodeId> + use<> {
+    pub(super) fn other_replicas(&self) -> impl Iterator<Item = NodeId> + use<M> {
         let id = self.id;
         self.config.replica_ids().filter(move |node| *node != id)
     }

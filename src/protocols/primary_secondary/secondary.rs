@@ -3,14 +3,16 @@
 use std::sync::Arc;
 
 use super::log::COVERED_RANGE_BYTES;
-use super::{AppendResult, Bug, Entries, Entry, Epoch, Message, Position, Replica, Role, Snapshot, Timer};
+use super::{
+    AppendResult, Bug, Entries, Entry, Epoch, Message, MessageOf, Position, Replica, Role, Snapshot, Timer,
+};
 use crate::base::NodeId;
 use crate::monitor::{LogEvent, PrimarySecondaryEvent};
 use crate::process::Context;
 use crate::protocols::moments;
-use crate::replication::SnapshotTransfer;
+use crate::replication::{SnapshotTransfer, StateMachine};
 
-impl Replica {
+impl<M: StateMachine> Replica<M> {
     pub(super) fn try_to_follow(&mut self, from: NodeId, epoch: Epoch, ctx: &mut Context<Self>) -> bool {
         let is_primary = matches!(self.role, Role::Primary(_));
         assert!(epoch != self.epoch || !is_primary, "an epoch has at most one primary");
@@ -38,7 +40,7 @@ impl Replica {
     pub(super) fn append_entries(
         &mut self,
         prev: Position,
-        entries: &Entries,
+        entries: &Entries<M::Command>,
         commit: u64,
         ctx: &mut Context<Self>,
     ) -> AppendResult {
@@ -58,7 +60,8 @@ impl Replica {
         }
         let covered = self.last_index_in_snapshot();
         // Only a conflicting entry truncates the log, so a delayed message never removes newer entries.
-        let is_known = |(index, entry): (u64, &Entry)| self.log.epoch_at_index(index) == Some(entry.epoch);
+        let is_known =
+            |(index, entry): (u64, &Entry<M::Command>)| self.log.epoch_at_index(index) == Some(entry.epoch);
         let known = (prev.index + 1..).zip(entries.as_slice()).take_while(|pair| is_known(*pair)).count();
         if known < entries.len() {
             let first = prev.index + 1 + known as u64;
@@ -102,12 +105,22 @@ impl Replica {
         }
     }
 
-    pub(super) fn create_append_response(&self, epoch: Epoch, round: u64, result: AppendResult) -> Message {
+    pub(super) fn create_append_response(
+        &self,
+        epoch: Epoch,
+        round: u64,
+        result: AppendResult,
+    ) -> MessageOf<M> {
         let (incarnation, has_all_data) = (self.incarnation, self.has_all_data);
         Message::Appended { epoch, round, incarnation, has_all_data, result }
     }
 
-    pub(super) fn on_install_snapshot(&mut self, from: NodeId, message: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_install_snapshot(
+        &mut self,
+        from: NodeId,
+        message: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::InstallSnapshot { epoch, ref snapshot, offset, length } = *message else { return };
         if !self.try_to_follow(from, epoch, ctx) {
             return;

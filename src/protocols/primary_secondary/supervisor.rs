@@ -12,7 +12,7 @@ use crate::base::{ClientId, NodeId, SimDuration, SimTime, debug_as_number};
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{AbstractState, Context, Quorum, RequestId};
 use crate::protocols::moments;
-use crate::replication::{KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, NodeSet, SessionId};
+use crate::replication::{KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, LogResponse, NodeSet, SessionId};
 
 #[cfg(test)]
 mod tests;
@@ -142,7 +142,12 @@ impl Supervisor {
         }
     }
 
-    pub(super) fn on_message(&mut self, from: NodeId, message: &Message, ctx: &mut Context<impl DataNode>) {
+    pub(super) fn on_message<R: DataNode>(
+        &mut self,
+        from: NodeId,
+        message: &R::Message,
+        ctx: &mut Context<R>,
+    ) {
         let Message::Heartbeat { beat, status } = message else { return };
         let Some(latest) = self.beats.get_mut(from.index()).filter(|latest| **latest < *beat) else { return };
         *latest = *beat;
@@ -172,7 +177,7 @@ impl Supervisor {
 
     pub(super) fn on_request(&self, client: ClientId, id: RequestId, ctx: &mut Context<impl DataNode>) {
         let leader = self.assignment.and_then(|assignment| assignment.primary);
-        ctx.reply(client, id, KvResponse::NotLeader { leader });
+        ctx.reply(client, id, LogResponse::NotLeader { leader });
     }
 
     pub(super) fn on_response(&mut self, id: u64, response: KvResponse, ctx: &mut Context<impl DataNode>) {

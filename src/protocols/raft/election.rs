@@ -2,13 +2,16 @@
 
 use std::cmp::Reverse;
 
-use super::{Bug, Candidate, Command, DiskRecord, LeaderState, Message, Raft, Role, Term, Timer, VoteKind};
+use super::{
+    Bug, Candidate, Command, DiskRecord, LeaderState, Message, MessageOf, Raft, Role, Term, Timer, VoteKind,
+};
 use crate::base::{Draw, NodeId, SimDuration, Ticket};
 use crate::monitor::{self, LogEvent};
 use crate::process::Context;
 use crate::protocols::moments;
+use crate::replication::StateMachine;
 
-impl Raft {
+impl<M: StateMachine> Raft<M> {
     pub(super) fn arm_election_timer(&mut self, ctx: &mut Context<Self>) {
         let (min, max) = (self.config.election_timeout_min, self.config.election_timeout_max);
         let random = ctx.random().between(min.as_ns(), max.as_ns());
@@ -81,7 +84,7 @@ impl Raft {
     }
 
     /// A removed or partitioned node must not depose a working leader (dissertation §4.2.3).
-    pub(super) fn ignores_vote_request(&self, message: &Message, ctx: &Context<Self>) -> bool {
+    pub(super) fn ignores_vote_request(&self, message: &MessageOf<M>, ctx: &Context<Self>) -> bool {
         let is_vote_request = matches!(message, Message::RequestVote { ballot: VoteKind::Vote, .. });
         let protects_leader = self.config.check_quorum && !self.has_bug(Bug::LeaseWithoutQuorum);
         is_vote_request && protects_leader && self.has_recent_leader(ctx)

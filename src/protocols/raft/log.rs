@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
-use super::{AppendResult, Bug, DiskRecord, LogIndex, Membership, Message, Raft, Role};
+use super::{AppendResult, Bug, DiskRecord, LogIndex, Membership, Message, MessageOf, Raft, Role};
 use crate::base::{NodeId, debug_as_number};
 use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{self, state_digest};
 use crate::protocols::moments;
-use crate::replication::{ClientSessions, CommandBatch, Configuration, LogTransferMode, SnapshotTransfer};
+use crate::replication::{
+    ClientSessions, CommandBatch, Configuration, KvCommand, KvMachine, LogTransferMode, SnapshotTransfer,
+    StateMachine,
+};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Term(pub u64);
@@ -16,24 +19,30 @@ pub struct Term(pub u64);
 debug_as_number!(Term);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Entry {
+pub struct Entry<C = KvCommand> {
     pub term: Term,
-    pub command: Command,
+    pub command: Command<C>,
 }
 
-pub type Command = kv_log::Command<Configuration>;
+pub type Command<C = KvCommand> = kv_log::Command<Configuration, C>;
 
-pub type Entries = CommandBatch<Entry>;
+pub type Entries<C = KvCommand> = CommandBatch<Entry<C>>;
 
 /// Terms never decrease along the log.
-#[derive(Clone, Debug, Default)]
-pub struct Log {
+#[derive(Clone, Debug)]
+pub struct Log<C = KvCommand> {
     /// Index and term of the last discarded entry, or 0.
     pub(super) base: (LogIndex, Term),
-    pub(super) entries: Vec<Entry>,
+    pub(super) entries: Vec<Entry<C>>,
 }
 
-impl Log {
+impl<C> Default for Log<C> {
+    fn default() -> Self {
+        Log { base: Default::default(), entries: Vec::new() }
+    }
+}
+
+impl<C: Clone> Log<C> {
     #[inline]
     pub fn last_index(&self) -> LogIndex {
         self.base.0.advance_by(self.entries.len())
@@ -51,19 +60,19 @@ impl Log {
         }
     }
 
-    pub fn entries_from(&self, first: LogIndex, max: usize) -> &[Entry] {
+    pub fn entries_from(&self, first: LogIndex, max: usize) -> &[Entry<C>] {
         let rest = first.position_after(self.base.0).and_then(|at| self.entries.get(at..)).unwrap_or(&[]);
         &rest[..rest.len().min(max)]
     }
 
-    pub fn replace_entries_from(&mut self, first: LogIndex, entries: &[Entry]) {
+    pub fn replace_entries_from(&mut self, first: LogIndex, entries: &[Entry<C>]) {
         let Some(position) = first.position_after(self.base.0).filter(|at| *at <= self.entries.len()) else {
             let (base, last) = (self.base.0, self.last_index());
             panic!("entry {first:?} does not continue a log from {base:?} to {last:?}");
         };
         self.entries.truncate(position);
         match entries {
-            [entry] => self.entries.push(*entry),
+            [entry] => self.entries.push(entry.clone()),
             entries => self.entries.extend_from_slice(entries),
         }
     }
@@ -92,7 +101,7 @@ impl Log {
     }
 }
 
-pub type Snapshot = crate::replication::Snapshot<SnapshotMetadata>;
+pub type Snapshot<M = KvMachine> = crate::replication::Snapshot<SnapshotMetadata, M>;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct SnapshotMetadata {
@@ -101,7 +110,7 @@ pub struct SnapshotMetadata {
     pub configuration: (LogIndex, Configuration),
 }
 
-impl Raft {
+impl<M: StateMachine> Raft<M> {
     pub(super) fn last_index_in_snapshot(&self) -> LogIndex {
         self.snapshot.as_ref().map_or(LogIndex(0), |snapshot| snapshot.covers.last_index)
     }
@@ -111,9 +120,10 @@ impl Raft {
         const METADATA_BYTES: u64 = 48;
         let last_index = self.last_applied;
         let Some(last_term) = self.log.term_at_index(last_index) else { return };
-        let mut machine = self.machine.clone();
-        if self.has_bug(Bug::SnapshotWithoutSessions) {
-            machine.sessions = ClientSessions::new(self.config.max_sessions as usize, ctx.has_monitors());
+        let mut machine = self.machine.create_snapshot();
+        if let Some(sessions) = machine.sessions_mut().filter(|_| self.has_bug(Bug::SnapshotWithoutSessions))
+        {
+            *sessions = ClientSessions::new(self.config.max_sessions as usize, ctx.has_monitors());
         }
         let configuration = self.membership.configuration_at_index(last_index);
         let covers = SnapshotMetadata { last_index, last_term, configuration };
@@ -158,7 +168,12 @@ impl Raft {
         ctx.send(peer, Message::InstallSnapshot { term: self.term, snapshot, offset, length });
     }
 
-    pub(super) fn on_snapshot_received(&mut self, from: NodeId, message: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_snapshot_received(
+        &mut self,
+        from: NodeId,
+        message: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::SnapshotReceived { last_index, received: acknowledged, .. } = *message else { return };
         let Role::Leader(leader) = &mut self.role else { return };
         let progress = &mut leader.progress[from.index()];
@@ -171,7 +186,12 @@ impl Raft {
         }
     }
 
-    pub(super) fn on_install_snapshot(&mut self, from: NodeId, message: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_install_snapshot(
+        &mut self,
+        from: NodeId,
+        message: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::InstallSnapshot { ref snapshot, offset, length, .. } = *message else { return };
         self.follow_leader(from, ctx);
         let SnapshotMetadata { last_index, last_term, .. } = snapshot.covers;
@@ -199,7 +219,7 @@ impl Raft {
         ctx.send(from, Message::Appended { term: self.term, round: 0, result });
     }
 
-    pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot>) {
+    pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot<M>>) {
         let (at, mut members) = snapshot.covers.configuration;
         if self.has_bug(Bug::SnapshotForgetsJoint) {
             members = members.without_old_voters();

@@ -14,13 +14,13 @@
 
 use super::{
     AppendResult, Bug, Candidate, Command, Entry, FollowerProgress, LogIndex, MembershipActivation,
-    MembershipChangeMethod, Message, Raft, RaftAdmin, Role, Term,
+    MembershipChangeMethod, Message, MessageOf, Raft, RaftAdmin, Role, Term,
 };
 use crate::base::{NodeId, SimTime, mix_bits};
-use crate::process::{Context, Quorum};
+use crate::process::{Context, Payload, Quorum};
 use crate::protocols::member_commands::{MIN_MEMBERS, pick_node_by_hash};
 use crate::protocols::moments;
-use crate::replication::{Configuration, NodeSet};
+use crate::replication::{Configuration, NodeSet, StateMachine};
 
 #[derive(Clone, Debug)]
 pub(super) struct Membership {
@@ -68,7 +68,7 @@ impl Membership {
     }
 
     #[inline]
-    pub(super) fn add_configurations(&mut self, first: LogIndex, entries: &[Entry]) {
+    pub(super) fn add_configurations<C: Payload>(&mut self, first: LogIndex, entries: &[Entry<C>]) {
         for (i, entry) in entries.iter().enumerate() {
             if let Some(members) = entry.command.configured_members() {
                 self.history.push((first.advance_by(i), *members));
@@ -125,7 +125,7 @@ pub(super) struct CatchUpRound {
 
 const MAX_ROUNDS: u32 = 10;
 
-impl Raft {
+impl<M: StateMachine> Raft<M> {
     pub(super) fn change_members(&mut self, command: RaftAdmin, ctx: &mut Context<Self>) {
         let (_, members) = self.membership.latest_configuration();
         let Some(goal) = self.choose_new_members(command, members) else { return };
@@ -295,7 +295,12 @@ impl Raft {
     }
 
     #[inline]
-    pub(super) fn resign_if_removed(&mut self, from: NodeId, response: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn resign_if_removed(
+        &mut self,
+        from: NodeId,
+        response: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::Appended { round, result: AppendResult::Matched(index), .. } = *response else { return };
         let ((at, members), nodes) = (self.membership.latest_configuration(), self.config.nodes);
         let Role::Leader(leader) = &mut self.role else { return };
@@ -351,14 +356,14 @@ impl Raft {
         self.membership.voter_sets().into_iter().map(quorum).collect()
     }
 
-    pub(super) fn can_win_election(&self, available: &[(NodeId, &Raft)]) -> bool {
+    pub(super) fn can_win_election(&self, available: &[(NodeId, &Self)]) -> bool {
         let (index, term) = (self.log.last_index(), self.log.last_term());
         // With `activation = "apply"`, a removed node reports its commit index (etcd issue 12359).
         let reports = self.config.activation == MembershipActivation::Apply;
-        let knows_commit = |node: &Raft| {
+        let knows_commit = |node: &Self| {
             self.log.term_at_index(node.commit_index) == node.log.term_at_index(node.commit_index)
         };
-        let grants = |node: &Raft| node.log.is_up_to_date(index, term) || (reports && knows_commit(node));
+        let grants = |node: &Self| node.log.is_up_to_date(index, term) || (reports && knows_commit(node));
         let voters: Vec<_> = available.iter().filter(|(_, node)| grants(node)).map(|(id, _)| *id).collect();
         self.membership.can_campaign(self.id, self.commit_index)
             && self.required_majorities().iter().all(|quorum| quorum.is_met(&voters))

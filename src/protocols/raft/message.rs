@@ -5,11 +5,12 @@ use std::sync::Arc;
 use super::{Entries, LogIndex, Snapshot, Term};
 use crate::base::NodeId;
 use crate::concat_slices;
+use crate::process::Payload;
 use crate::protocols::kv_service::KvService;
-use crate::replication::payload_sizes;
+use crate::replication::{KvCommand, StateMachine, payload_sizes};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum Message {
+pub enum Message<C = KvCommand, S = Snapshot> {
     /// A candidate requests a vote, and reports the last entry of its log (Raft §5.4.1).
     RequestVote { term: Term, ballot: VoteKind, last_index: LogIndex, last_term: Term },
     /// A granted pre-vote contains the requested term. Every other vote response contains the voter's term.
@@ -19,7 +20,7 @@ pub enum Message {
         term: Term,
         prev_index: LogIndex,
         prev_term: Term,
-        entries: Entries,
+        entries: Entries<C>,
         commit: LogIndex,
         /// The number of the leader's latest confirmation round (dissertation §6.4).
         round: u64,
@@ -27,7 +28,7 @@ pub enum Message {
     /// The response to `AppendEntries`.
     Appended { term: Term, round: u64, result: AppendResult },
     /// The follower uses the snapshot only after all bytes have arrived (Raft §7).
-    InstallSnapshot { term: Term, snapshot: Arc<Snapshot>, offset: u64, length: u32 },
+    InstallSnapshot { term: Term, snapshot: Arc<S>, offset: u64, length: u32 },
     /// The follower has the first `received` bytes of an incomplete snapshot.
     SnapshotReceived { term: Term, last_index: LogIndex, received: u64 },
     /// The leader asks its successor to start an election immediately (dissertation §3.10).
@@ -68,11 +69,14 @@ pub enum AppendResult {
 /// The record `Entries` replaces all log entries from index `first` on. The record `Snapshot` empties the
 /// log, which then continues after the entry `base`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub enum DiskRecord {
+pub enum DiskRecord<C = KvCommand, S = Snapshot> {
     Vote { term: Term, voted_for: Option<NodeId> },
-    Entries { first: LogIndex, entries: Entries, commit: LogIndex },
-    Snapshot { snapshot: Arc<Snapshot>, base: (LogIndex, Term) },
+    Entries { first: LogIndex, entries: Entries<C>, commit: LogIndex },
+    Snapshot { snapshot: Arc<S>, base: (LogIndex, Term) },
 }
+
+pub type MessageOf<M> = Message<<M as StateMachine>::Command, Snapshot<M>>;
+pub type RecordOf<M> = DiskRecord<<M as StateMachine>::Command, Snapshot<M>>;
 
 impl Message {
     pub const KINDS: &'static [&'static str] = concat_slices![
@@ -80,7 +84,9 @@ impl Message {
         &["InstallSnapshot", "SnapshotReceived", "TimeoutNow", "ReadIndex", "ReadIndexIs", "Committed"],
         KvService::MESSAGE_KINDS,
     ];
+}
 
+impl<C, S> Message<C, S> {
     /// A receiver with a lower term enters the term of the message. Pre-votes start no term.
     #[inline]
     pub fn term(&self) -> Term {
@@ -108,10 +114,14 @@ const VOTE_RESPONSE_BYTES: u32 = 10;
 
 pub const VOTE_BYTES: u64 = (REQUEST_VOTE_BYTES + VOTE_RESPONSE_BYTES) as u64;
 
-payload_sizes! { Message, Message::RequestVote { ballot: VoteKind::PreVote, .. } => "PreVote":
+fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
+    entries.as_slice().iter().map(|entry| ENTRY_BYTES + entry.command.count_extra_bytes()).sum()
+}
+
+payload_sizes! { impl[M: StateMachine] MessageOf<M> as Message, Message::RequestVote { ballot: VoteKind::PreVote, .. } => "PreVote":
     RequestVote => REQUEST_VOTE_BYTES,
     Vote => VOTE_RESPONSE_BYTES,
-    AppendEntries { entries } => 41 + entries.len() as u32 * ENTRY_BYTES,
+    AppendEntries { entries } => 41 + count_entry_bytes(entries),
     Appended => 34,
     InstallSnapshot { length } => 33u32.saturating_add(*length),
     SnapshotReceived | ReadIndexIs => 25,
@@ -119,8 +129,8 @@ payload_sizes! { Message, Message::RequestVote { ballot: VoteKind::PreVote, .. }
     ReadIndex | Committed => 17,
 }
 
-payload_sizes! { DiskRecord:
+payload_sizes! { impl[M: StateMachine] RecordOf<M> as DiskRecord:
     Vote => 13,
-    Entries { entries } => 17 + entries.len() as u32 * ENTRY_BYTES,
+    Entries { entries } => 17 + count_entry_bytes(entries),
     Snapshot { snapshot } => u32::try_from(snapshot.size + 16).unwrap_or(u32::MAX),
 }

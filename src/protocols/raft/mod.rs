@@ -26,7 +26,7 @@ pub use config::{
     BUGS, Bug, MembershipActivation, MembershipChangeMethod, RaftBugs, RaftConfig, ReadMode, TOLERATED_FAULTS,
 };
 pub use log::{Command, Entries, Entry, Log, Snapshot, SnapshotMetadata, Term};
-pub use message::{AppendResult, DiskRecord, Message, VOTE_BYTES, VoteKind};
+pub use message::{AppendResult, DiskRecord, Message, MessageOf, RecordOf, VOTE_BYTES, VoteKind};
 pub use node::{Raft, Timer};
 pub(super) use protocol::PROTOCOL;
 

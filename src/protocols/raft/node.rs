@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{
     Bug, Candidate, Command, DiskRecord, ForwardedReads, LeaderState, Log, LogIndex, Membership, Message,
-    RaftAdmin, RaftConfig, ReadMode, ReadRequester, Snapshot, Term, VoteKind,
+    MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf, Snapshot, Term, VoteKind,
 };
 use crate::base::{ClientId, Damaged, DiskError, JournalId, NodeId, SimTime, Ticket};
 use crate::history::Value;
@@ -13,31 +13,33 @@ use crate::monitor::{self, LogEvent};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
 use crate::replication::quorum::majority_size;
-use crate::replication::{Configuration, KvMachine, KvRequest, KvResponse, NodeSet, SnapshotTransfer};
+use crate::replication::{
+    Configuration, KvMachine, LogRequest, LogResponse, NodeSet, SnapshotTransfer, StateMachine,
+};
 
 #[derive(Clone, Debug)]
-pub struct Raft {
+pub struct Raft<M: StateMachine = KvMachine> {
     pub(super) config: RaftConfig,
     pub(super) id: NodeId,
 
     // Durable state.
     pub(super) term: Term,
     pub(super) voted_for: Option<NodeId>,
-    pub(super) log: Log,
-    pub(super) snapshot: Option<Arc<Snapshot>>,
+    pub(super) log: Log<M::Command>,
+    pub(super) snapshot: Option<Arc<Snapshot<M>>>,
 
     // Volatile state.
     /// The latest unsynced log write, for which vote requests wait even with `parallel_vote`.
     pub(super) unsynced_write: Option<Ticket>,
     pub(super) journal_rewrite: Option<Ticket>,
-    pub(super) role: Role,
+    pub(super) role: Role<M>,
     pub(super) leader: Option<NodeId>,
     /// The last known leader, which may be this node.
     pub(super) last_leader: Option<NodeId>,
     pub(super) commit_index: LogIndex,
     /// Invariant: `last_applied <= commit_index`.
     pub(super) last_applied: LogIndex,
-    pub(super) machine: KvMachine,
+    pub(super) machine: M,
     pub(super) membership: Membership,
     /// The time of the last message from a leader, on the node's clock.
     pub(super) leader_contact: Option<SimTime>,
@@ -49,11 +51,11 @@ pub struct Raft {
 
 /// A pre-candidate asks whether it would win an election (dissertation §9.6).
 #[derive(Clone, Debug)]
-pub(super) enum Role {
+pub(super) enum Role<M: StateMachine> {
     Follower,
     PreCandidate { votes: Vec<NodeId> },
     Candidate { votes: Vec<NodeId>, own_vote: Ticket },
-    Leader(Box<LeaderState>),
+    Leader(Box<LeaderState<M>>),
     Stopped,
 }
 
@@ -66,63 +68,22 @@ pub enum Timer {
     Transfer,
 }
 
-impl Process for Raft {
+impl<M: StateMachine> Process for Raft<M> {
     type Config = RaftConfig;
-    type Message = Message;
-    type Record = DiskRecord;
-    type Request = KvRequest;
-    type Response = KvResponse;
+    type Message = MessageOf<M>;
+    type Record = RecordOf<M>;
+    type Request = LogRequest<M::Command>;
+    type Response = LogResponse<M::Answer>;
     type Admin = RaftAdmin;
     type Observation = LogEvent;
     type Timer = Timer;
 
-    fn start(config: &RaftConfig, mut boot: Boot<DiskRecord>, ctx: &mut Context<Self>) -> Self {
-        let voters = Configuration::with_voters(NodeSet::from_node_count(config.voters));
-        let mut node = Raft {
-            config: *config,
-            id: ctx.id(),
-            term: Term(0),
-            voted_for: None,
-            log: Log::default(),
-            snapshot: None,
-            unsynced_write: None,
-            journal_rewrite: None,
-            role: Role::Follower,
-            leader: None,
-            last_leader: None,
-            commit_index: LogIndex(0),
-            last_applied: LogIndex(0),
-            machine: KvMachine::new(config.max_sessions as usize, ctx.has_monitors()),
-            membership: Membership::new(LogIndex(0), voters, config.activation),
-            leader_contact: None,
-            incoming: None,
-            forwarded_reads: ForwardedReads::default(),
-            session_expired_at: SimTime::ZERO,
-        };
-        node.forwarded_reads.last_id = boot.incarnation << 32;
-        ctx.observe(LogEvent::Recovered);
-        // A node without its old records could vote twice in a term (dissertation §3.8).
-        let lost_disk = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let Some(commit_index) = node.recover(boot.take(JournalId::default())).filter(|_| !lost_disk) else {
-            node.stop_node(ctx);
-            return node;
-        };
-        if config.check_quorum && boot.kind != BootKind::First {
-            // A leader's lease may rely on a response that the node sent just before the crash.
-            node.leader_contact = Some(ctx.now());
-        }
-        node.emit_restored_event(ctx);
-        let commit_index = commit_index.min(node.log.last_index());
-        node.emit_appended_events(node.last_index_in_snapshot().next(), commit_index, ctx);
-        if config.bugs.has_bug(Bug::SkipsApplyingAtRestart) {
-            node.last_applied = node.last_applied.max(commit_index);
-        }
-        node.commit_entries_up_to(commit_index, ctx);
-        node.arm_election_timer(ctx);
-        node
+    fn start(config: &RaftConfig, boot: Boot<RecordOf<M>>, ctx: &mut Context<Self>) -> Self {
+        let machine = M::create_empty(config.max_sessions as usize, ctx.has_monitors());
+        Raft::start_with_machine(config, machine, boot, ctx)
     }
 
-    fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Context<Self>) {
+    fn on_message(&mut self, from: NodeId, message: MessageOf<M>, ctx: &mut Context<Self>) {
         if matches!(self.role, Role::Stopped) || self.ignores_vote_request(&message, ctx) {
             return;
         }
@@ -181,20 +142,26 @@ impl Process for Raft {
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: KvRequest, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: LogRequest<M::Command>,
+        ctx: &mut Context<Self>,
+    ) {
         let command = match request {
-            KvRequest::Propose(command) => Command::Kv(command),
-            KvRequest::OpenSession => Command::OpenSession,
-            KvRequest::Read { key } if self.config.reads == ReadMode::Log => Command::Read { key },
-            KvRequest::Read { key } => return self.on_read_request(Read { client, id, key }, ctx),
+            LogRequest::Propose(command) => Command::Kv(command),
+            LogRequest::OpenSession => Command::OpenSession,
+            LogRequest::Read { key } if self.config.reads == ReadMode::Log => Command::Read { key },
+            LogRequest::Read { key } => return self.on_read_request(Read { client, id, key }, ctx),
         };
         match &self.role {
             Role::Stopped => {}
             Role::Leader(leader) if leader.refuses_proposals() => {
-                ctx.reply(client, id, KvResponse::NotLeader { leader: None });
+                ctx.reply(client, id, LogResponse::NotLeader { leader: None });
             }
             Role::Leader(_) => self.propose(command, Some((client, id)), ctx),
-            _ => ctx.reply(client, id, KvResponse::NotLeader { leader: self.leader }),
+            _ => ctx.reply(client, id, LogResponse::NotLeader { leader: self.leader }),
         }
     }
 
@@ -253,7 +220,7 @@ impl Process for Raft {
     }
 
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
-        let mut nodes: Vec<&Raft> = available.iter().map(|(_, node)| *node).collect();
+        let mut nodes: Vec<&Self> = available.iter().map(|(_, node)| *node).collect();
         nodes.sort_by_key(|node| Reverse((node.log.last_term(), node.log.last_index())));
         let latest = nodes.first().filter(|node| node.config.supports_member_changes())?;
         // A node that can win an election has the latest committed configuration. A removed node may lack it.
@@ -262,7 +229,7 @@ impl Process for Raft {
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
-        Some(self.machine.values(keys))
+        self.machine.list_values(keys)
     }
 
     fn waits_for(&self) -> Option<String> {
@@ -293,7 +260,69 @@ impl Process for Raft {
     }
 }
 
-impl Raft {
+impl<M: StateMachine> Raft<M> {
+    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all nodes.
+    pub fn start_with_machine(
+        config: &RaftConfig,
+        machine: M,
+        mut boot: Boot<RecordOf<M>>,
+        ctx: &mut Context<Self>,
+    ) -> Self {
+        let voters = Configuration::with_voters(NodeSet::from_node_count(config.voters));
+        let mut node = Raft {
+            config: *config,
+            id: ctx.id(),
+            term: Term(0),
+            voted_for: None,
+            log: Log::default(),
+            snapshot: None,
+            unsynced_write: None,
+            journal_rewrite: None,
+            role: Role::Follower,
+            leader: None,
+            last_leader: None,
+            commit_index: LogIndex(0),
+            last_applied: LogIndex(0),
+            machine,
+            membership: Membership::new(LogIndex(0), voters, config.activation),
+            leader_contact: None,
+            incoming: None,
+            forwarded_reads: ForwardedReads::default(),
+            session_expired_at: SimTime::ZERO,
+        };
+        node.forwarded_reads.last_id = boot.incarnation << 32;
+        ctx.observe(LogEvent::Recovered);
+        // A node without its old records could vote twice in a term (dissertation §3.8).
+        let lost_disk = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
+        let Some(commit_index) = node.recover(boot.take(JournalId::default())).filter(|_| !lost_disk) else {
+            node.stop_node(ctx);
+            return node;
+        };
+        if config.check_quorum && boot.kind != BootKind::First {
+            // A leader's lease may rely on a response that the node sent just before the crash.
+            node.leader_contact = Some(ctx.now());
+        }
+        node.emit_restored_event(ctx);
+        let commit_index = commit_index.min(node.log.last_index());
+        node.emit_appended_events(node.last_index_in_snapshot().next(), commit_index, ctx);
+        if config.bugs.has_bug(Bug::SkipsApplyingAtRestart) {
+            node.last_applied = node.last_applied.max(commit_index);
+        }
+        node.commit_entries_up_to(commit_index, ctx);
+        node.arm_election_timer(ctx);
+        node
+    }
+
+    /// The state after all applied log entries.
+    pub fn machine(&self) -> &M {
+        &self.machine
+    }
+
+    /// Only the log may change the replicated state. The caller may change other parts of the machine.
+    pub fn machine_mut(&mut self) -> &mut M {
+        &mut self.machine
+    }
+
     #[inline]
     pub(super) fn has_bug(&self, bug: Bug) -> bool {
         self.config.bugs.has_bug(bug)
@@ -308,7 +337,7 @@ impl Raft {
     }
 
     /// Returns the commit index. Returns `None` if the disk may have lost a vote or an acknowledged entry.
-    fn recover(&mut self, records: Vec<Result<DiskRecord, Damaged>>) -> Option<LogIndex> {
+    fn recover(&mut self, records: Vec<Result<RecordOf<M>, Damaged>>) -> Option<LogIndex> {
         let mut commit_index = LogIndex(0);
         for record in records {
             match record {
@@ -349,7 +378,7 @@ impl Raft {
     }
 
     #[inline]
-    pub(super) fn peers(&self) -> impl Iterator<Item = NodeId> + use<> {
+    pub(super) fn peers(&self) -> impl Iterator<Item = NodeId> + use<M> {
         let id = self.id;
         self.replication_targets().iter(self.config.nodes).filter(move |node| *node != id)
     }

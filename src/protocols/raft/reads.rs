@@ -15,7 +15,7 @@ use crate::base::{NodeId, SimTime};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
-use crate::replication::{KvResponse, calculate_lease_duration};
+use crate::replication::{LogResponse, StateMachine, calculate_lease_duration};
 
 /// A follower requests the leader's commit index. `question` identifies the request.
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +49,7 @@ pub(super) struct ForwardedReads {
     confirmed_reads: Vec<(LogIndex, Read)>,
 }
 
-impl Raft {
+impl<M: StateMachine> Raft<M> {
     pub(super) fn on_read_request(&mut self, read: Read, ctx: &mut Context<Self>) {
         let is_member = self.membership.all_members.contains(self.id);
         match (&self.role, self.config.reads) {
@@ -57,7 +57,7 @@ impl Raft {
             (_, ReadMode::Stale) if is_member => read.send_value(&self.machine, ctx),
             (Role::Leader(_), mode) if mode != ReadMode::Stale => self.serve_read_as_leader(read, ctx),
             (_, ReadMode::Follower) => self.request_read_index(read, ctx),
-            _ => ctx.reply(read.client, read.id, KvResponse::NotLeader { leader: self.leader }),
+            _ => ctx.reply(read.client, read.id, LogResponse::NotLeader { leader: self.leader }),
         }
     }
 
@@ -142,7 +142,7 @@ impl Raft {
 
     fn request_read_index(&mut self, read: Read, ctx: &mut Context<Self>) {
         let Some(leader) = self.leader else {
-            return ctx.reply(read.client, read.id, KvResponse::NotLeader { leader: None });
+            return ctx.reply(read.client, read.id, LogResponse::NotLeader { leader: None });
         };
         let question = if self.has_bug(Bug::ReusesQuestions) {
             u64::from(read.client.0)
@@ -176,7 +176,7 @@ impl Raft {
     /// An unavailable old leader would never answer the forwarded reads.
     pub(super) fn redirect_forwarded_reads(&mut self, ctx: &mut Context<Self>) {
         for (_, read) in self.forwarded_reads.requested_reads.drain(..) {
-            ctx.reply(read.client, read.id, KvResponse::NotLeader { leader: self.leader });
+            ctx.reply(read.client, read.id, LogResponse::NotLeader { leader: self.leader });
         }
     }
 }

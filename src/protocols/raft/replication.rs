@@ -14,7 +14,7 @@
 use std::collections::VecDeque;
 
 use super::{
-    AppendResult, Bug, Command, DiskRecord, Entries, Entry, LogIndex, MembershipChange, Message,
+    AppendResult, Bug, Command, DiskRecord, Entries, Entry, LogIndex, MembershipChange, Message, MessageOf,
     PendingReads, Raft, RaftConfig, ReadMode, ReadRequester, Role, SnapshotMetadata, Term, Timer,
 };
 use crate::base::{NodeId, SimDuration, Ticket};
@@ -22,12 +22,14 @@ use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{RequestOrigin, state_digest};
 use crate::protocols::moments;
-use crate::replication::{Configuration, KvResponse, LogTransferMode, NodeSet};
+use crate::replication::{
+    ClientSessions, Configuration, LogResponse, LogTransferMode, NodeSet, StateMachine,
+};
 
-#[derive(Clone, Default, Debug)]
-pub(super) struct LeaderState {
+#[derive(Clone, Debug)]
+pub(super) struct LeaderState<M> {
     /// The leader's own `match_index` is the index of its last durable entry.
-    pub(super) progress: Vec<FollowerProgress>,
+    pub(super) progress: Vec<FollowerProgress<M>>,
     writes: VecDeque<(Ticket, LogIndex)>,
     proposals: VecDeque<(LogIndex, RequestOrigin)>,
     pub(super) reads: PendingReads,
@@ -42,22 +44,29 @@ pub(super) struct LeaderState {
 }
 
 /// Invariant for followers: `match_index < next_index`.
-#[derive(Clone, Default, Debug)]
-pub(super) struct FollowerProgress {
+#[derive(Clone, Debug)]
+pub(super) struct FollowerProgress<M> {
     /// The node has durable copies of the leader's entries up to `match_index`.
     pub(super) match_index: LogIndex,
     pub(super) next_index: LogIndex,
-    pub(super) mode: LogTransferMode<SnapshotMetadata>,
+    pub(super) mode: LogTransferMode<SnapshotMetadata, M>,
     pub(super) window: u64,
     pub(super) round: u64,
     pub(super) has_responded: bool,
     pub(super) missed_heartbeats: u32,
 }
 
-impl FollowerProgress {
+impl<M> FollowerProgress<M> {
     pub(super) fn new(config: &RaftConfig, last: LogIndex) -> Self {
-        let (next_index, window) = (last.next(), config.window_growth());
-        FollowerProgress { next_index, window, has_responded: true, ..FollowerProgress::default() }
+        FollowerProgress {
+            match_index: LogIndex(0),
+            next_index: last.next(),
+            mode: LogTransferMode::Probe,
+            window: config.window_growth(),
+            round: 0,
+            has_responded: true,
+            missed_heartbeats: 0,
+        }
     }
 
     #[inline]
@@ -67,34 +76,50 @@ impl FollowerProgress {
     }
 }
 
-impl LeaderState {
+impl<M: StateMachine> LeaderState<M> {
     pub(super) fn new(config: &RaftConfig, id: NodeId, last: LogIndex) -> Self {
         let mut progress = vec![FollowerProgress::new(config, last); config.nodes as usize];
         progress[id.index()].mode = LogTransferMode::Stream;
-        LeaderState { progress, noop_index: last.next(), ..LeaderState::default() }
+        LeaderState {
+            progress,
+            writes: VecDeque::new(),
+            proposals: VecDeque::new(),
+            reads: PendingReads::default(),
+            noop_index: last.next(),
+            change: MembershipChange::default(),
+            successor: None,
+            resign_round: None,
+            informed_members: NodeSet::default(),
+            scratch: Vec::new(),
+        }
     }
 
     pub(super) fn refuses_proposals(&self) -> bool {
         self.successor.is_some() || self.resign_round.is_some()
     }
 
-    pub(super) fn redirect_clients(self, leader: Option<NodeId>, ctx: &mut Context<Raft>) {
+    pub(super) fn redirect_clients(self, leader: Option<NodeId>, ctx: &mut Context<Raft<M>>) {
         let writes = self.proposals.into_iter().map(|(_, requester)| requester);
         let readers = self.reads.reads_in_round.into_iter().chain(self.reads.queued_reads);
         let reads = readers.filter_map(|reader| match reader {
             ReadRequester::Client(read) => Some((read.client, read.id)),
             ReadRequester::Follower { .. } => None,
         });
-        writes.chain(reads).for_each(|(client, id)| ctx.reply(client, id, KvResponse::NotLeader { leader }));
+        writes.chain(reads).for_each(|(client, id)| ctx.reply(client, id, LogResponse::NotLeader { leader }));
     }
 }
 
-impl Raft {
+impl<M: StateMachine> Raft<M> {
     /// The leader writes to its own disk while it sends the entry (dissertation §10.2.1).
-    pub(super) fn propose(&mut self, command: Command, from: Option<RequestOrigin>, ctx: &mut Context<Self>) {
+    pub(super) fn propose(
+        &mut self,
+        command: Command<M::Command>,
+        from: Option<RequestOrigin>,
+        ctx: &mut Context<Self>,
+    ) {
         let Role::Leader(leader) = &mut self.role else { return };
         let entry = Entry { term: self.term, command };
-        self.log.entries.push(entry);
+        self.log.entries.push(entry.clone());
         let index = self.log.last_index();
         self.membership.add_configurations(index, std::slice::from_ref(&entry));
         let entries = Entries::One(entry);
@@ -180,7 +205,7 @@ impl Raft {
         &mut self,
         prev_index: LogIndex,
         prev_term: Term,
-        entries: &Entries,
+        entries: &Entries<M::Command>,
         commit: LogIndex,
         ctx: &mut Context<Self>,
     ) -> AppendResult {
@@ -232,7 +257,12 @@ impl Raft {
         AppendResult::Conflict { prev_index, term, first: self.log.first_index_with_same_term(prev_index) }
     }
 
-    pub(super) fn on_append_response(&mut self, from: NodeId, response: &Message, ctx: &mut Context<Self>) {
+    pub(super) fn on_append_response(
+        &mut self,
+        from: NodeId,
+        response: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
         let Message::Appended { round, result, .. } = *response else { return };
         let Role::Leader(leader) = &mut self.role else { return };
         let progress = &mut leader.progress[from.index()];
@@ -333,7 +363,7 @@ impl Raft {
         self.commit_index = self.commit_index.max(index);
         while self.last_applied < self.commit_index {
             let next = self.last_applied.next();
-            let &[entry] = self.log.entries_from(next, 1) else { break };
+            let Some(entry) = self.log.entries_from(next, 1).first().cloned() else { break };
             self.last_applied = next;
             let response = self.apply(&entry, ctx);
             if ctx.has_monitors() {
@@ -357,13 +387,13 @@ impl Raft {
         }
     }
 
-    fn apply(&mut self, entry: &Entry, ctx: &Context<Self>) -> Option<KvResponse> {
+    fn apply(&mut self, entry: &Entry<M::Command>, ctx: &Context<Self>) -> Option<LogResponse<M::Answer>> {
         let is_due = || ctx.now().since(self.session_expired_at) > SimDuration::from_secs(1);
         match entry.command {
             Command::Configure(_) => self.membership.activate_configuration(self.last_applied),
             Command::Kv(_) if self.has_bug(Bug::SessionsByClock) && is_due() => {
                 self.session_expired_at = ctx.now();
-                self.machine.sessions.end_least_recently_used_session();
+                self.machine.sessions_mut().map(ClientSessions::end_least_recently_used_session);
             }
             _ => {}
         }

@@ -55,7 +55,9 @@ impl Process for IdleProcess {
     fn on_durable(&mut self, _: Ticket, _: Result<(), DiskError>, _: &mut Context<Self>) {}
 }
 
-impl DataNode for IdleProcess {}
+impl DataNode for IdleProcess {
+    type Machine = crate::replication::KvMachine;
+}
 
 #[derive(Default)]
 struct RecordingHost {
