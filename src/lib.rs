@@ -134,6 +134,7 @@
 //!
 //! `ARCHITECTURE.md` describes the modules.
 
+pub mod balancing;
 pub mod base;
 pub mod check;
 pub mod cli;
@@ -149,6 +150,7 @@ pub mod history;
 pub mod monitor;
 #[warn(missing_docs)]
 pub mod network;
+pub mod placement;
 pub mod prelude;
 #[warn(missing_docs)]
 pub mod process;

@@ -14,6 +14,8 @@ const LAYERS: &[(&str, u32)] = &[
     ("network", 2),
     ("storage", 2),
     ("clocks", 2),
+    ("balancing", 2),
+    ("placement", 3),
     ("replication", 3),
     ("monitor", 3),
     ("workload", 3),

@@ -8,8 +8,10 @@
 //! waiting time counts as latency, so a slow server cannot hide delays (coordinated omission).
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use super::{Answer, Ask, Generator, Operation, OperationSchedule, Reply, Service, WorkloadConfig};
+use crate::balancing::{BalancedRequest, Balancer};
 use crate::base::{Draw, NodeId, SimDuration, SimTime};
 use crate::history::{Event, Kind, Value};
 use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
@@ -55,6 +57,9 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         let index = id.lane() as usize;
         let is_open = |lane: &&mut Lane| lane.request == id && lane.operation.is_some();
         let Some(lane) = self.lanes.get_mut(index).filter(is_open) else { return };
+        if lane.balanced.is_some_and(|request| request.server == from) {
+            self.router.end_balanced_request(lane, ctx.now());
+        }
         match self.setup.service.reply(reply) {
             Reply::Done(answer) => {
                 lane.route.set_target_node(from);
@@ -99,6 +104,7 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         if timer == lane.calculate_timer_id(TIMEOUT) {
             return self.end_operation(index, None, ctx);
         }
+        self.router.end_balanced_request(lane, ctx.now());
         if lane.has_sent {
             lane.choose_next_node(self.setup.nodes);
         }
@@ -114,6 +120,12 @@ impl<S> ServiceClient<S> {
     {
         let setup = ClientSetup { service, config: config.clone(), nodes };
         let nearest_nodes = if let Ask::Nearest(nearest) = &config.ask { &nearest[..] } else { &[] };
+        let balancer = match config.ask {
+            Ask::Balanced(settings) => {
+                Some(Box::new((Balancer::new(settings), (0..nodes).map(NodeId).collect())))
+            }
+            _ => None,
+        };
         let client = |(client, generator): (u32, Generator)| {
             let nearest = nearest_nodes.get(client as usize % nearest_nodes.len().max(1)).copied();
             // The nearest node may have a role that serves no clients.
@@ -126,7 +138,10 @@ impl<S> ServiceClient<S> {
                 started_operations: 0,
                 next_read_back: client,
                 is_reading_back: false,
-                router: RequestRouter::new(first, nearest.is_some(), config.timeout),
+                router: RequestRouter {
+                    balancer: balancer.clone(),
+                    ..RequestRouter::new(first, nearest.is_some(), config.timeout)
+                },
                 lanes: Vec::new(),
                 free_lanes: Vec::new(),
                 waiting: VecDeque::new(),
@@ -217,6 +232,7 @@ impl<S> ServiceClient<S> {
     {
         let lane = &mut self.lanes[index];
         let Some(operation) = lane.operation.take() else { return };
+        self.router.end_balanced_request(lane, ctx.now());
         ctx.cancel_timer(lane.calculate_timer_id(RETRY));
         ctx.cancel_timer(lane.calculate_timer_id(TIMEOUT));
         let unknown = (Kind::Info, operation.invocation_value());
@@ -272,6 +288,8 @@ struct Lane {
     /// The client counts redirects, because two nodes may redirect requests to each other.
     redirects: u32,
     has_sent: bool,
+    /// The first request of the operation, while the load balancer counts it as outstanding.
+    balanced: Option<BalancedRequest>,
 }
 
 /// After three redirects in a row, the client waits.
@@ -299,6 +317,12 @@ impl Lane {
         self.sequence += 1;
         self.request = RequestId::from_lane_and_number(self.index, request_number);
         self.route = router.start(setup.service.can_any_node_serve(operation), ctx.now());
+        if let Some((balancer, nodes)) = router.balancer.as_deref_mut().filter(|_| self.route.any_node) {
+            let request =
+                balancer.start_request(nodes, u64::from(operation.key()), ctx.now(), &mut ctx.random());
+            self.route.set_target_node(request.server);
+            self.balanced = Some(request);
+        }
         ctx.set_timer(self.calculate_timer_id(TIMEOUT), setup.config.timeout);
         self.send(setup, ctx);
     }
@@ -332,6 +356,8 @@ struct RequestRouter {
     nearest: Option<NodeId>,
     retry_nearest_at: SimTime,
     retry_nearest_after: SimDuration,
+    /// A load balancer and its candidates replace the preferred node.
+    balancer: Option<Box<(Balancer, Arc<[NodeId]>)>>,
 }
 
 #[derive(Clone, Copy, Default, Debug)]
@@ -357,6 +383,16 @@ impl RequestRouter {
             nearest: is_nearest.then_some(first),
             retry_nearest_at: SimTime::ZERO,
             retry_nearest_after,
+            balancer: None,
+        }
+    }
+
+    #[inline]
+    fn end_balanced_request(&mut self, lane: &mut Lane, now: SimTime) {
+        if let Some((balancer, _)) = self.balancer.as_deref_mut()
+            && let Some(request) = lane.balanced.take()
+        {
+            balancer.end_request(request, now);
         }
     }
 

@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use super::OpenLoop;
+use crate::balancing::{BalancingPolicy, BalancingSettings};
 use crate::base::keys::{KeyKind, KeyProblem, Section, SettingType, Settings, settings};
 use crate::base::{Latency, NodeId, Probability, SimDuration};
 use crate::concat_slices;
@@ -15,7 +16,7 @@ pub const SECTION: Section = Section {
     doc: "Clients and their workload. Without `rate`, a client sends an operation, waits for the response, \
           and pauses (closed loop). With `rate`, clients start operations even if earlier operations are \
           unanswered (open loop).",
-    keys: concat_slices![WorkloadConfig::KEYS, CalmWorkload::KEYS],
+    keys: concat_slices![WorkloadConfig::KEYS, CalmWorkload::KEYS, ClientBalancing::KEYS],
 };
 
 const INSTANT: KeyKind = KeyKind::Duration { min: SimDuration::from_ns(1), max: LONGEST_RUN };
@@ -101,6 +102,20 @@ settings! {
     pub fn from_settings(settings: &Settings) -> Self;
 }
 
+settings! {
+    /// The keys for [`Ask::Balanced`].
+    struct ClientBalancing {
+        /// Load-balancing policy for operations that any node can serve, such as reads from followers and
+        /// requests to front ends. A retry goes to the next node. The keys `balance` and `ask` cannot both be
+        /// set. By default, a client stays with one node.
+        balance: Option<BalancingPolicy> = None;
+        /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls to 37 %. The
+        /// default is 10 s.
+        balance_decay: SimDuration = BalancingSettings::DEFAULT_DECAY, KeyKind::TIMEOUT;
+    }
+    fn read(settings: &Settings) -> Self;
+}
+
 impl Mix {
     /// Returns the sum of all shares.
     pub fn sum_operation_shares(self) -> u64 {
@@ -115,6 +130,8 @@ pub enum Ask {
     ByTurn,
     /// Client `i` asks the node at position `i % len` of the list, or node `i` if the list is empty.
     Nearest(Arc<[NodeId]>),
+    /// A load balancer chooses the node for each operation that any node can serve.
+    Balanced(BalancingSettings),
 }
 
 impl SettingType for Ask {
@@ -125,6 +142,11 @@ impl SettingType for Ask {
     }
 
     fn get(settings: &Settings, key: &str) -> Option<Self> {
+        if let ClientBalancing { balance: Some(policy), balance_decay } = ClientBalancing::read(settings) {
+            let mut balancing = BalancingSettings::new(policy);
+            balancing.decay = balance_decay;
+            return Some(Ask::Balanced(balancing));
+        }
         Some(if settings.text(key)? == "nearest" { Ask::Nearest(Arc::default()) } else { Ask::ByTurn })
     }
 }
@@ -156,6 +178,15 @@ impl WorkloadConfig {
         if config.open.is_some() && clients.is_set_by_scenario("think") {
             let message = "`think` has no effect with `rate`: remove one of the two keys";
             return Err(KeyProblem::new("think", message).conflicting_with("rate"));
+        }
+        let policy = ClientBalancing::read(clients).balance;
+        if policy.is_some() && clients.is_set_by_scenario("ask") {
+            let message = "`ask` has no effect with `balance`: remove one of the two keys";
+            return Err(KeyProblem::new("ask", message).conflicting_with("balance"));
+        }
+        if policy != Some(BalancingPolicy::PeakEwma) && clients.is_set_by_scenario("balance_decay") {
+            let message = "this key has no effect without `balance = \"peak-ewma\"`";
+            return Err(KeyProblem::new("balance_decay", message).conflicting_with("balance"));
         }
         let needs_rate = ["arrivals", "in_flight"].into_iter().find(|key| clients.is_set_by_scenario(key));
         let Some(key) = needs_rate.filter(|_| config.open.is_none()) else { return Ok(config) };

@@ -39,6 +39,11 @@ impl Topology {
         self.find_place_index(client.into()).map(|place| &self.places[place])
     }
 
+    /// Returns the region, zone or rack of `node`.
+    pub fn find_place_of_node(&self, node: NodeId) -> &Place {
+        &self.places[self.find_place_index_of_node(node)]
+    }
+
     /// Returns the nodes in `place`. `nodes` is the size of the cluster.
     pub fn list_nodes_at_place(&self, place: &Place, nodes: u32) -> Vec<NodeId> {
         let is_inside =

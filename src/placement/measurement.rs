@@ -1,0 +1,128 @@
+//! Measures how many keys move when a server joins or leaves, and how evenly the keys are spread.
+
+use super::{Placement, PlacementMethod, PlacementSettings, Server, hash_pair};
+
+/// Describes a cluster for [`measure_placement`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct PlacementExperiment {
+    pub settings: PlacementSettings,
+    /// Number of servers before the change. There are more servers than replicas.
+    pub servers: u32,
+    pub replicas: u32,
+    /// Server `i` is in the zone `i % zones`.
+    pub zones: u32,
+    /// Server `i` has the weight `weights[i % weights.len()]`.
+    pub weights: Vec<u32>,
+    /// Each trial has other hash functions, and another server that leaves.
+    pub trials: u32,
+}
+
+/// The means of all trials.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct PlacementMeasurement {
+    /// Share of the stored replicas that are copied to another server when one server joins.
+    pub join: MeasuredShare,
+    /// The same share when one server leaves.
+    pub leave: MeasuredShare,
+    /// The standard deviation of the servers' loads. The load of a server with its fair share of keys is 1.
+    pub deviation: f64,
+    /// The closed form of `deviation`, for one replica and equal weights.
+    pub expected_deviation: Option<f64>,
+    pub max_load: f64,
+}
+
+/// A share of the stored replicas, between 0 and 1.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct MeasuredShare {
+    pub measured: f64,
+    /// The closed form of the method, for one replica and equal weights.
+    pub expected: Option<f64>,
+    /// The least share with which every server gets its fair share of keys.
+    pub least: f64,
+}
+
+impl PlacementExperiment {
+    /// Returns one trial with equal servers in one zone, and one replica of each key.
+    pub fn new(settings: PlacementSettings, servers: u32) -> Self {
+        PlacementExperiment { settings, servers, replicas: 1, zones: 1, weights: vec![1], trials: 1 }
+    }
+
+    fn create_server(&self, id: u32) -> Server {
+        Server::new(id).in_zone(id % self.zones).with_weight(self.weights[id as usize % self.weights.len()])
+    }
+}
+
+/// Places every key before and after each change, and counts the differences.
+pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasurement {
+    let PlacementExperiment { settings, servers: count, replicas, trials, .. } = *experiment;
+    let servers: Vec<Server> = (0..count).map(|id| experiment.create_server(id)).collect();
+    let joining = experiment.create_server(count);
+    let total_weight: f64 = servers.iter().map(|server| f64::from(server.weight)).sum();
+    let stored = settings.keys as f64 * f64::from(replicas);
+    let (mut moved, mut least_leave, mut variance, mut max_load) = ([0.0; 2], 0.0, 0.0, 0.0);
+    for trial in 0..trials {
+        let salt = hash_pair(settings.salt, u64::from(trial));
+        let before = Placement::new(PlacementSettings { salt, ..settings }, servers.clone());
+        let mut remaining = servers.clone();
+        let leaving = remaining.remove((trial % count) as usize);
+        let after = [[&servers[..], &[joining]].concat(), remaining].map(|list| before.with_servers(list));
+        let (keys_by_server, copied) = count_replicas(&before, &after, experiment);
+        let load =
+            |(server, keys): (&Server, u64)| keys as f64 / (stored * f64::from(server.weight) / total_weight);
+        let loads: Vec<f64> = servers.iter().zip(keys_by_server).map(load).collect();
+        variance += loads.iter().map(|load| (load - 1.0) * (load - 1.0)).sum::<f64>() / f64::from(count);
+        max_load += loads.iter().copied().fold(0.0, f64::max);
+        least_leave += f64::from(leaving.weight) / total_weight;
+        moved = [0, 1].map(|change| moved[change] + copied[change] as f64 / stored);
+    }
+    let mean = |sum: f64| sum / f64::from(trials);
+    let has_closed_form = replicas == 1 && experiment.weights.iter().all(|one| *one == joining.weight);
+    let expected = has_closed_form.then(|| calculate_closed_forms(settings, count, joining.weight));
+    let least_join = f64::from(joining.weight) / (total_weight + f64::from(joining.weight));
+    let share = |change: usize, least| MeasuredShare {
+        measured: mean(moved[change]),
+        expected: expected.map(|expected| expected[change]),
+        least,
+    };
+    PlacementMeasurement {
+        join: share(0, least_join),
+        leave: share(1, mean(least_leave)),
+        deviation: libm::sqrt(mean(variance)),
+        expected_deviation: expected.map(|expected| expected[2]),
+        max_load: mean(max_load),
+    }
+}
+
+/// Returns the number of replicas on each server of `before`, and the number of new replicas in `after`.
+fn count_replicas(
+    before: &Placement,
+    after: &[Placement; 2],
+    experiment: &PlacementExperiment,
+) -> (Vec<u64>, [u64; 2]) {
+    let (mut keys_by_server, mut copied) = (vec![0; experiment.servers as usize], [0; 2]);
+    for key in 0..experiment.settings.keys {
+        let old = before.find_replicas(key, experiment.replicas as usize);
+        old.iter().for_each(|id| keys_by_server[*id as usize] += 1);
+        for (placement, copied) in after.iter().zip(&mut copied) {
+            let new = placement.find_replicas(key, experiment.replicas as usize);
+            *copied += new.iter().filter(|id| !old.contains(id)).count() as u64;
+        }
+    }
+    (keys_by_server, copied)
+}
+
+/// Returns the shares that move at a join and at a leave, and the standard deviation of the load.
+fn calculate_closed_forms(settings: PlacementSettings, servers: u32, weight: u32) -> [f64; 3] {
+    let n = f64::from(servers);
+    // With an ideal hash, the number of keys on a server has a binomial distribution.
+    let of_keys = (n - 1.0) / settings.keys as f64;
+    // The arcs of a server's V points have the distribution Beta(V, (n - 1) V).
+    let of_ring = (n - 1.0) / (n * f64::from(settings.virtual_nodes) * f64::from(weight) + 1.0);
+    match settings.method {
+        PlacementMethod::Modulo => [n / (n + 1.0), (n - 1.0) / n, libm::sqrt(of_keys)],
+        PlacementMethod::ConsistentHashing => [1.0 / (n + 1.0), 1.0 / n, libm::sqrt(of_keys + of_ring)],
+        PlacementMethod::Rendezvous => [1.0 / (n + 1.0), 1.0 / n, libm::sqrt(of_keys)],
+        PlacementMethod::Ranges => [1.0 / (n + 1.0), 1.0 / n, 0.0],
+    }
+}

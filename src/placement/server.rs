@@ -1,0 +1,69 @@
+//! The weight and the location of a server.
+
+use crate::base::NodeId;
+use crate::network::topology::{PlaceLevel, Topology};
+
+/// A server that can store keys. Servers with equal numbers in a field share that host, region, zone or rack.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Server {
+    pub id: u32,
+    /// A server with twice the weight stores twice as many keys.
+    pub weight: u32,
+    pub host: u32,
+    pub region: u32,
+    pub zone: u32,
+    pub rack: u32,
+}
+
+impl Server {
+    /// Returns a server with the weight 1 and its own host. By default, all servers are in the same rack.
+    pub const fn new(id: u32) -> Self {
+        Server { id, weight: 1, host: id, region: 0, zone: 0, rack: 0 }
+    }
+
+    /// Returns the server for `node`, with the region, zone and rack that `topology` assigns to the node.
+    pub fn from_topology(node: NodeId, topology: Option<&Topology>) -> Self {
+        let Some(topology) = topology else { return Server::new(node.0) };
+        let own = topology.find_place_of_node(node);
+        // The number of a zone is the position of the first place in that zone.
+        let [region, zone, rack] = PlaceLevel::ALL.map(|level| {
+            let enclose = |place| level.find_enclosing_place(place).unwrap_or_else(|| place.clone());
+            let mut places = topology.list_places().iter();
+            places.position(|place| enclose(place) == enclose(own)).unwrap_or(0) as u32
+        });
+        Server { region, zone, rack, ..Server::new(node.0) }
+    }
+
+    #[must_use]
+    pub const fn with_weight(self, weight: u32) -> Self {
+        Server { weight, ..self }
+    }
+
+    #[must_use]
+    pub const fn on_host(self, host: u32) -> Self {
+        Server { host, ..self }
+    }
+
+    #[must_use]
+    pub const fn in_zone(self, zone: u32) -> Self {
+        Server { zone, ..self }
+    }
+
+    #[must_use]
+    pub const fn in_rack(self, rack: u32) -> Self {
+        Server { rack, ..self }
+    }
+
+    /// Counts the `others` on the same host, and in the same region, zone and rack.
+    pub(super) fn count_sharing(&self, others: &[&Server]) -> [u32; 4] {
+        let mut counts = [0; 4];
+        for other in others {
+            let region = other.region == self.region;
+            let zone = region && other.zone == self.zone;
+            let shares = [other.host == self.host, region, zone, zone && other.rack == self.rack];
+            counts.iter_mut().zip(shares).for_each(|(count, is_shared)| *count += u32::from(is_shared));
+        }
+        counts
+    }
+}
