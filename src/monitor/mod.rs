@@ -90,6 +90,11 @@ pub trait Monitor<O> {
         ProtocolEvents::default()
     }
 
+    /// Returns the protocol's own counters for the results of a run, such as `("shards_moved", 12)`.
+    fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
     fn election(&self) -> Option<Election> {
         None
     }

@@ -94,6 +94,10 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
         sum
     }
 
+    fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
+        [self.first.protocol_counters(), self.second.protocol_counters()].concat()
+    }
+
     fn election(&self) -> Option<Election> {
         self.first.election().or_else(|| {
             let election = self.second.election()?;

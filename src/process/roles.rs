@@ -435,13 +435,18 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
 
 /// Replaces the node numbers of a role with cluster-wide ids. `first` is the id of the role's first node.
 pub(crate) fn renumber_nodes_in_text(text: &str, first: u32) -> String {
+    rename_nodes_in_text(text, &|number| NodeId(first + number).to_string())
+}
+
+/// Replaces each node name, such as `n2`, with the result of `rename` for the number of the node.
+pub(crate) fn rename_nodes_in_text(text: &str, rename: &dyn Fn(u32) -> String) -> String {
     let is_word = |character: char| character.is_alphanumeric() || character == '_';
     let words = text.split_inclusive(|character| !is_word(character));
     let renumber = |word: &str| {
         let name = word.trim_end_matches(|character| !is_word(character));
         let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
         match number {
-            Some(number) => format!("{}{}", NodeId(first + number), &word[name.len()..]),
+            Some(number) => rename(number) + &word[name.len()..],
             None => word.to_owned(),
         }
     };

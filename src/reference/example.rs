@@ -78,7 +78,7 @@ impl Reference {
             (KeyKind::Seed, None) => "42".to_owned(),
             (KeyKind::Latency, None) => "\"5ms\"".to_owned(),
             (KeyKind::DurationOrLatency { .. }, None) => "\"2s\"".to_owned(),
-            (KeyKind::NodesOfRole, None) => "3".to_owned(),
+            (KeyKind::NodesOfRole | KeyKind::NodesOfOptionalRole, None) => "3".to_owned(),
             (KeyKind::Quota, None) => "\"minority\"".to_owned(),
             (KeyKind::Node, None) => "0".to_owned(),
             (KeyKind::Nodes, None) => "[0, 1]".to_owned(),

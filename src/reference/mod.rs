@@ -41,7 +41,7 @@ impl Reference {
 
     fn list_node_roles(&self) -> Vec<&'static str> {
         let keys = self.protocols.iter().flat_map(|protocol| protocol.section.keys);
-        keys.filter(|key| key.kind == KeyKind::NodesOfRole).map(|key| key.name).collect()
+        keys.filter(|key| key.kind.is_role()).map(|key| key.name).collect()
     }
 
     pub fn protocol(&self, name: &str) -> Option<&ProtocolSpec> {

@@ -199,6 +199,7 @@ impl Reference {
             // Editors cannot represent the maximum of `u64`, so the schema has no maximum.
             KeyKind::Count { min, max: u64::MAX, .. } => json!({ "type": "integer", "minimum": min }),
             KeyKind::Count { min, max, .. } => integer(min, max),
+            KeyKind::NodesOfOptionalRole => integer(0, MAX_NODES.into()),
             KeyKind::NodesOfRole => integer(1, MAX_NODES.into()),
             KeyKind::Probability => json!({ "type": "number", "minimum": 0, "maximum": 1 }),
             KeyKind::Float { min, max } => json!({ "type": "number", "minimum": min, "maximum": max }),

@@ -47,6 +47,8 @@ pub struct RunResults {
     pub latency_ms: LatencySummary,
     pub leader_terms: u64,
     pub protocol_events: ProtocolEvents,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protocol_counters: Option<Json>,
     pub election: Option<Json>,
     pub faults: Counters,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -113,6 +115,8 @@ impl RunResults {
     pub fn new(scenario: &Scenario, outcome: &Outcome, operations: &[HistoryOperation]) -> Self {
         let meets = |want: &ExpectedVerdict| has_verdict(outcome, want.check.as_deref(), &want.verdict);
         let sometimes = scenario.sometimes.iter().map(|event| RequiredEventResult::new(event, outcome));
+        let counters: Vec<_> =
+            outcome.protocol_counters.iter().map(|(name, count)| (*name, Json::from(*count))).collect();
         RunResults {
             scenario: outcome.scenario.clone(),
             protocol: outcome.protocol.clone(),
@@ -131,6 +135,7 @@ impl RunResults {
             latency_ms: Latencies::new(&outcome.history, operations).summarize_latencies_in_ms(),
             leader_terms: outcome.leader_terms,
             protocol_events: outcome.protocol_events,
+            protocol_counters: (!counters.is_empty()).then_some(Json::Object(counters)),
             election: outcome.election.map(convert_election_to_json),
             faults: outcome.counters,
             measures: convert_measures_to_json(&outcome.measures),

@@ -40,6 +40,7 @@ pub fn summary(
     }
     let wall = results.wall_seconds.map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
     row("run", format!("{events} events in {sim_seconds:.3} simulated seconds{wall}, digest {digest}"));
+    text += &format_protocol_counters(outcome);
     text += &format!("\n{}", format_counters(outcome, results, verbose));
     let successful = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
     let completed = successful.filter_map(|operation| outcome.history.events[operation.returned?].time);
@@ -194,6 +195,15 @@ fn format_expected_events(results: &RunResults) -> String {
         format!("{sight}{of} {}", if *seen { "seen" } else { "not seen" })
     };
     results.sometimes.iter().map(event).collect::<Vec<_>>().join(", ")
+}
+
+fn format_protocol_counters(outcome: &Outcome) -> String {
+    let mut table = Table::default();
+    table.add_heading("protocol counters", ["count"]);
+    for (name, count) in &outcome.protocol_counters {
+        table.add_row(&format!("  {}", format_counter_name(name)), [count.to_string()]);
+    }
+    if outcome.protocol_counters.is_empty() { String::new() } else { format!("\n{table}") }
 }
 
 fn format_counters(outcome: &Outcome, results: &RunResults, verbose: bool) -> String {

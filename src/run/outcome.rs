@@ -29,6 +29,8 @@ pub struct Outcome {
     /// The value is 0 if the protocol has no leader.
     pub leader_changes: u64,
     pub protocol_events: ProtocolEvents,
+    /// The counters that only this protocol has.
+    pub protocol_counters: Vec<(&'static str, u64)>,
     /// The first election after a leader crash or, if no leader crashed, the first election of the run.
     pub election: Option<Election>,
     /// The simulated time at the end of the run. A violation or a limit can end a run early.

@@ -190,6 +190,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             leader_terms: monitor.leader_terms(),
             leader_changes: monitor.leader_changes(),
             protocol_events: monitor.protocol_events(),
+            protocol_counters: monitor.protocol_counters(),
             election: monitor.election(),
             ended,
             strikes: faults.recorded,

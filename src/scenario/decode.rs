@@ -285,6 +285,9 @@ impl<'p> Decoder<'p> {
         Some(match kind {
             KeyKind::Duration { min, max } => SettingValue::Duration(self.decode_duration(value, min, max)?),
             KeyKind::Count { min, max, .. } => SettingValue::Count(self.decode_count(value, min, max)?),
+            KeyKind::NodesOfOptionalRole => {
+                SettingValue::Count(self.decode_count(value, 0, u64::from(MAX_NODES))?)
+            }
             KeyKind::NodesOfRole => SettingValue::Count(self.decode_count(value, 1, u64::from(MAX_NODES))?),
             KeyKind::Probability => {
                 SettingValue::Probability(Probability::new(self.decode_float(value, 0.0, 1.0)?)?)

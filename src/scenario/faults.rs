@@ -8,8 +8,8 @@ use super::decode::{DecodedTable, Decoder, Span, Value};
 use super::diagnostics::{point_to_related_key, quote_input};
 use super::{Diagnostic, NodeSettings, sections};
 use crate::base::keys::{
-    AdminCommand, AdminRequest, MomentCondition, ScenarioItem, SettingValue, Settings, Target,
-    format_exact_duration,
+    AdminArguments, AdminCommand, AdminRequest, MomentCondition, ScenarioItem, SettingValue, Settings,
+    Target, format_exact_duration,
 };
 use crate::base::{Latency, Probability, SimTime};
 use crate::faults::swarm::{
@@ -176,6 +176,17 @@ impl Decoder<'_> {
         let is_invalid = |argument: &&&str| node(argument).is_none_or(|node| !seen.insert(node));
         problem.label = match spec.max_arguments() {
             0 if count > 0 => format!("`{name}` takes no argument, found {}", quote_input(arguments[0])),
+            max if matches!(spec.nodes, AdminArguments::Numbers(_)) => {
+                match arguments.iter().find(|word| !is_number(word) || word.parse::<u32>().is_err()) {
+                    _ if count > max => {
+                        format!("too many arguments: `{name}` takes at most {max}, found {count}")
+                    }
+                    Some(word) => {
+                        format!("expected a whole number from 0 to {}, found {}", u32::MAX, quote_input(word))
+                    }
+                    None => return true,
+                }
+            }
             1 if count > 1 => format!("`{name}` names one node at most, found {count}"),
             max if count > max => format!("`{name}` names {max} nodes at most, found {count}"),
             _ => {

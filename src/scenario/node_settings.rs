@@ -130,6 +130,9 @@ impl Decoder<'_> {
 fn belongs_to_cluster(kind: KeyKind) -> bool {
     matches!(
         kind,
-        KeyKind::NodesOfRole | KeyKind::Moments(_) | KeyKind::Count { unit: "nodes" | "replicas", .. }
+        KeyKind::NodesOfRole
+            | KeyKind::NodesOfOptionalRole
+            | KeyKind::Moments(_)
+            | KeyKind::Count { unit: "nodes" | "replicas", .. }
     )
 }

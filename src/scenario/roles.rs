@@ -13,20 +13,27 @@ impl Decoder<'_> {
     /// Sets `nodes` to the total number of nodes in all roles.
     pub(super) fn decode_roles(&mut self, protocol: &ProtocolSpec, top: &mut DecodedTable) {
         let section = self.root.get(protocol.section.name).and_then(|section| section.get_ref().as_table());
-        let count_nodes = |key: &Key| {
+        let find_count = |key: &Key| {
             // The decoder of the protocol section reports an invalid number later.
             let written = section.and_then(|table| table.get(key.name)?.get_ref().as_integer());
-            let fits = |count: &u64| (1..=u64::from(MAX_NODES)).contains(count);
-            written.and_then(integer_to_u64).filter(fits).unwrap_or_else(|| match decode_default_value(key) {
-                Some(SettingValue::Count(count)) => count,
-                _ => 1,
+            let fits = |count: &u64| {
+                (u64::from(key.kind == KeyKind::NodesOfRole)..=u64::from(MAX_NODES)).contains(count)
+            };
+            written.and_then(integer_to_u64).filter(fits).or_else(|| match decode_default_value(key) {
+                Some(SettingValue::Count(count)) => Some(count),
+                _ => None,
             })
         };
+        let roles = || protocol.section.keys.iter().filter(|key| key.kind.is_role());
+        // If the only role without a number has no default, the role gets the remaining nodes.
+        let takes_rest = roles().filter(|key| find_count(key).is_none()).count() == 1;
+        let nodes = top.settings.count("nodes").filter(|_| takes_rest).unwrap_or(0);
+        let rest = nodes.saturating_sub(roles().filter_map(find_count).sum()).max(1);
         let mut total: u64 = 0;
-        for key in protocol.section.keys.iter().filter(|key| key.kind == KeyKind::NodesOfRole) {
-            let nodes = total..total + count_nodes(key);
+        for key in roles() {
+            let nodes = total..total + find_count(key).unwrap_or(rest);
             total = nodes.end;
-            if total <= u64::from(MAX_NODES) {
+            if total <= u64::from(MAX_NODES) && !nodes.is_empty() {
                 self.roles.push((key.name, nodes.map(|id| NodeId(id as u32)).collect()));
             }
         }
@@ -61,6 +68,9 @@ impl Decoder<'_> {
             let known: Vec<&str> = self.roles.iter().map(|(name, _)| *name).collect();
             let label = match known[..] {
                 [] => format!("all nodes of `{}` have the same role", protocol.name),
+                _ if protocol.section.keys.iter().any(|key| key.kind.is_role() && key.name == role) => {
+                    format!("no node has this role: set `{}.{role}`", protocol.name)
+                }
                 _ => format!("`{}` has no such role", protocol.name),
             };
             self.problems.push(Diagnostic::unknown_name(value.span(), "role", role, &known, &label));

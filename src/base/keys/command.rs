@@ -19,6 +19,8 @@ pub enum AdminArguments {
     /// The names of the optional node ids, such as `NODE` in `transfer [NODE]`.
     UpTo(&'static [&'static str]),
     Any,
+    /// The names of optional numbers that are no node ids, such as `KEY` in `split [KEY]`.
+    Numbers(&'static [&'static str]),
 }
 
 impl AdminCommand {
@@ -26,7 +28,7 @@ impl AdminCommand {
     pub fn usage_text(&self) -> String {
         let parts = match self.nodes {
             AdminArguments::None => return self.name.to_owned(),
-            AdminArguments::UpTo(parts) => parts.join(" ["),
+            AdminArguments::UpTo(parts) | AdminArguments::Numbers(parts) => parts.join(" ["),
             AdminArguments::Any => return format!("{} [NODE …]", self.name),
         };
         let depth = parts.matches('[').count() + 1;
@@ -36,8 +38,10 @@ impl AdminCommand {
     pub fn command_regex(&self) -> String {
         match self.nodes {
             AdminArguments::None => self.name.to_owned(),
-            AdminArguments::UpTo([_]) => format!(r"{}(\s+[0-9]+)?", self.name),
-            AdminArguments::UpTo(parts) => format!(r"{}(\s+[0-9]+){{0,{}}}", self.name, parts.len()),
+            AdminArguments::UpTo([_]) | AdminArguments::Numbers([_]) => format!(r"{}(\s+[0-9]+)?", self.name),
+            AdminArguments::UpTo(parts) | AdminArguments::Numbers(parts) => {
+                format!(r"{}(\s+[0-9]+){{0,{}}}", self.name, parts.len())
+            }
             AdminArguments::Any => format!(r"{}(\s+[0-9]+)*", self.name),
         }
     }
@@ -45,7 +49,7 @@ impl AdminCommand {
     pub fn max_arguments(&self) -> usize {
         match self.nodes {
             AdminArguments::None => 0,
-            AdminArguments::UpTo(parts) => parts.len(),
+            AdminArguments::UpTo(parts) | AdminArguments::Numbers(parts) => parts.len(),
             AdminArguments::Any => usize::MAX,
         }
     }

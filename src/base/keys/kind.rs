@@ -11,7 +11,10 @@ pub enum KeyKind {
     // The unit is a noun such as `nodes`. A plain number has an empty unit.
     Count { min: u64, max: u64, unit: &'static str },
     // The scenario key has the name of a role, and its value is the number of nodes with this role.
+    // If only one role has no number and no default, it gets the remaining `nodes`.
     NodesOfRole,
+    // Like `NodesOfRole`, but the number of nodes can be 0.
+    NodesOfOptionalRole,
     Probability,
     Float { min: f64, max: f64 },
     Bool,
@@ -85,12 +88,16 @@ impl KeyKind {
         KeyKind::Count { min: *range.start(), max: *range.end(), unit }
     }
 
+    pub(crate) const fn is_role(self) -> bool {
+        matches!(self, KeyKind::NodesOfRole | KeyKind::NodesOfOptionalRole)
+    }
+
     /// The name of the type in the documentation, such as `duration`.
     pub fn name(self) -> &'static str {
         match self {
             KeyKind::Duration { .. } => "duration",
             KeyKind::Count { .. } => "whole number",
-            KeyKind::NodesOfRole | KeyKind::Quota => "number of nodes",
+            KeyKind::NodesOfRole | KeyKind::NodesOfOptionalRole | KeyKind::Quota => "number of nodes",
             KeyKind::Probability => "probability",
             KeyKind::Float { .. } => "number",
             KeyKind::Bool => "true or false",
@@ -128,6 +135,7 @@ impl KeyKind {
         Some(match self {
             KeyKind::Duration { min, max } => range(min, max),
             KeyKind::Count { min, max: u64::MAX, .. } => format!("{min} or more"),
+            KeyKind::NodesOfOptionalRole => "0 or more".to_owned(),
             KeyKind::NodesOfRole => "1 or more".to_owned(),
             KeyKind::Count { min, max, .. } => format!("{min} to {max}"),
             KeyKind::Probability => "0 to 1".to_owned(),
