@@ -256,7 +256,8 @@ fn first_scenario_is_valid_and_its_bug_is_found() {
     let reference = reference();
     for protocol in &registry::specs() {
         let text = reference.format_starter_scenario(protocol);
-        assert_eq!(read(protocol, &text).faults.len(), 2, "{text}");
+        let moves = usize::from(protocol.name == "sharded");
+        assert_eq!(read(protocol, &text).faults.len(), 2 + moves, "{text}");
         let outcome = registry::run(&read(protocol, &text), Seed(1), &mut ());
         assert_eq!(outcome.verdict, Verdict::Valid, "{}: {:?}", protocol.name, outcome.checks);
         // Few seeds are enough to find the suggested bug.

@@ -9,7 +9,7 @@ use std::path::Path;
 use atropos::base::keys::BugSwitch;
 use atropos::base::{Seed, SimDuration, SimTime};
 use atropos::check::Verdict;
-use atropos::protocols::{abd, multi_paxos, paxos, raft};
+use atropos::protocols::{abd, multi_paxos, paxos, raft, sharded};
 use atropos::registry;
 use atropos::run::{TraceLine, Watcher};
 use atropos::scenario::{Scenario, Source, read};
@@ -49,11 +49,15 @@ fn every_scenario_parses_and_has_a_description() {
 }
 
 /// `tests/raft_fault_tolerance.rs` runs the scenarios in `faults/`. The tests in `papers/` and `losses/` run those in
-/// the folders of the same name.
+/// the folders of the same name. `tests/sharded.rs` runs the thousand groups of `compare/heartbeats`.
 #[test]
 fn every_scenario_except_canaries_passes_its_checks() {
     for (name, mut scenario) in all() {
-        if CANARIES.iter().chain(&["faults/", "papers/", LOSSES]).any(|folder| name.starts_with(folder)) {
+        if CANARIES
+            .iter()
+            .chain(&["faults/", "papers/", LOSSES, "compare/heartbeats"])
+            .any(|folder| name.starts_with(folder))
+        {
             continue;
         }
         scenario.duration = SimDuration::from_secs(20);
@@ -192,6 +196,19 @@ fn rare_primary_secondary_bugs_are_detected() {
 #[test]
 fn each_abd_bug_is_detected_by_its_scenario() {
     count_detections("abd", abd::BUGS, 4, 0..0);
+}
+
+#[test]
+fn each_sharded_bug_is_detected_by_its_scenario() {
+    count_detections("sharded", sharded::BUGS, 2, 0..0);
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn each_sharded_bug_is_detected_by_10_percent_of_seeds() {
+    for (bug, caught) in count_detections("sharded", sharded::BUGS, 100, 0..100) {
+        assert!(caught >= 10, "{bug}: caught by {caught} of 100 seeds");
+    }
 }
 
 #[test]

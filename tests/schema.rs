@@ -344,7 +344,7 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
             _ => format!("[{}, {}]", word(stream), word(stream)),
         },
         KeyKind::Seed => seed(stream),
-        KeyKind::NodesOfRole => near(stream, 1, 3),
+        KeyKind::NodesOfRole | KeyKind::NodesOfOptionalRole => near(stream, 1, 3),
         KeyKind::Quota => {
             pick(stream, &["0", "2", "-1", "\"minority\"", "\"all\"", "100000", "100001"]).to_owned()
         }

@@ -6,8 +6,8 @@
 //! cargo test --release --test seeds_until_detection -- --ignored --nocapture
 //! ```
 //!
-//! writes `results/reference/raft-bugs.csv`, `paxos-bugs.csv`, `multi-paxos-bugs.csv`, `primary-secondary-bugs.csv` and
-//! `abd-bugs.csv`. This takes half an hour of CPU time. The row `sound` counts failures without a planted bug. Without
+//! writes `results/reference/PROTOCOL-bugs.csv` for each protocol, which takes half an hour of CPU time.
+//! The row `sound` counts failures without a planted bug. Without
 //! `--ignored`, the test only hunts a few bugs that are easy to find.
 
 #![expect(
@@ -25,7 +25,7 @@ use std::time::Instant;
 
 use atropos::base::Seed;
 use atropos::base::keys::BugSwitch;
-use atropos::protocols::{abd, multi_paxos, paxos, primary_secondary, raft};
+use atropos::protocols::{abd, multi_paxos, paxos, primary_secondary, raft, sharded};
 use atropos::registry;
 use atropos::scenario::Scenario;
 use atropos::sweep::{Guide, Interrupt, count_available_threads, in_order, run_guarded};
@@ -50,15 +50,20 @@ const PAXOS: BugHunt = BugHunt { protocol: "paxos", bugs: paxos::BUGS };
 const MULTI_PAXOS: BugHunt = BugHunt { protocol: "multi-paxos", bugs: multi_paxos::BUGS };
 const PRIMARY_SECONDARY: BugHunt = BugHunt { protocol: "primary-secondary", bugs: primary_secondary::BUGS };
 const ABD: BugHunt = BugHunt { protocol: "abd", bugs: abd::BUGS };
+const SHARDED: BugHunt = BugHunt { protocol: "sharded", bugs: sharded::BUGS };
 
 /// These bugs need settings that the scenario of their protocol rarely has.
-const SPECIAL_SCENARIOS: [(&str, &str); 6] = [
+const SPECIAL_SCENARIOS: [(&str, &str); 10] = [
     ("primary-secondary/counts-old-acknowledgements", "primary-secondary-failovers"),
     ("primary-secondary/forgets-epoch", "primary-secondary-failovers"),
     ("raft/changes-before-noop", "raft-members"),
     ("raft/lease-ignores-drift", "raft-leases"),
     ("raft/lease-through-transfer", "raft-leases"),
     ("raft/lease-without-quorum", "raft-leases"),
+    ("sharded/ignores-overlap", "sharded-late-commands"),
+    ("sharded/ignores-zones", "sharded-late-commands"),
+    ("sharded/rollback-ignores-id", "sharded-late-commands"),
+    ("sharded/stale-metrics", "sharded-queues"),
 ];
 
 fn root() -> &'static Path {
@@ -93,7 +98,10 @@ fn hunt(scenario: &Scenario, base: u64) -> Option<(u64, &'static str)> {
 #[test]
 fn special_scenarios_belong_to_known_bugs() {
     for (name, _) in SPECIAL_SCENARIOS {
-        assert!(raft::BUGS.iter().chain(primary_secondary::BUGS).any(|bug| bug.name == name), "{name}");
+        assert!(
+            [raft::BUGS, primary_secondary::BUGS, sharded::BUGS].concat().iter().any(|bug| bug.name == name),
+            "{name}"
+        );
     }
 }
 
@@ -120,7 +128,7 @@ fn easy_bugs_are_found_within_20_seeds() {
 
 #[test]
 fn bugs_that_no_hunt_found_are_documented() {
-    for BugHunt { protocol, .. } in [RAFT, PAXOS, MULTI_PAXOS, PRIMARY_SECONDARY, ABD] {
+    for BugHunt { protocol, .. } in [RAFT, PAXOS, MULTI_PAXOS, PRIMARY_SECONDARY, ABD, SHARDED] {
         let table =
             fs::read_to_string(root().join(format!("results/reference/{protocol}-bugs.csv"))).unwrap();
         let page = fs::read_to_string(root().join(format!("docs/faults/{protocol}-bugs.md"))).unwrap();
@@ -249,4 +257,10 @@ fn hunt_every_bug_of_primary_secondary() {
 #[ignore = "takes some minutes"]
 fn hunt_every_bug_of_abd() {
     hunt_all(&ABD);
+}
+
+#[test]
+#[ignore = "takes some minutes"]
+fn hunt_every_bug_of_sharded() {
+    hunt_all(&SHARDED);
 }

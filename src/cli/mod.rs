@@ -15,6 +15,7 @@ mod list;
 mod merge;
 mod new;
 mod output;
+mod placement;
 mod regressions;
 mod replay;
 mod results_folder;
@@ -83,6 +84,7 @@ enum Command {
     Shrink(shrink::ShrinkArguments),
     Check(check::CheckArguments),
     Export(export::ExportArguments),
+    Placement(placement::PlacementArguments),
     Validate(validate::ValidateArguments),
     New(new::NewArguments),
     Explain(generate::ExplainArguments),
@@ -175,6 +177,7 @@ impl Command {
             Command::Validate(args) => args.json,
             Command::List(args) => args.json,
             Command::Export(args) => args.writes_to_stdout(),
+            Command::Placement(args) => args.has_machine_readable_output(),
             Command::Explain(_) => false,
             Command::New(_) | Command::Schema | Command::Completions(_) | Command::Man(_) => true,
         }
@@ -192,6 +195,7 @@ fn execute_command(command: &Command, session: &mut CommandContext) -> Result<()
         Command::Check(args) => return check::check_history_file(args, session),
         Command::Validate(args) => return validate::validate_scenarios(args, session),
         Command::Export(args) => export::export_history(args, session),
+        Command::Placement(args) => placement::print_measurements(args, session),
         Command::New(args) => new::create_scenario_or_package(args, session),
         Command::Explain(args) => generate::explain_name(args, session),
         Command::List(args) => list::print_available_names(args, session),

@@ -54,6 +54,10 @@ impl PrimarySecondaryMonitors {
         &[CommitDurability::CHECK, ReplicaEquality::CHECK],
     ];
 
+    /// The checks that [`LogMonitors`] does not have.
+    pub(crate) const FAILOVER_CHECKS: &'static [CheckSpec] =
+        &[FailoverGracePeriod::CHECK, InSyncReplicaCompleteness::CHECK];
+
     pub const CHECKS: &'static [CheckSpec] =
         concat_slices![Self::DURABLE_CHECKS, &[InSyncReplicaCompleteness::CHECK]];
 

@@ -101,7 +101,7 @@ pub(super) fn entry_or_default<T: Default>(list: &mut Vec<T>, index: u64) -> &mu
 
 pub const CONVERGENCE: CheckSpec = CheckSpec {
     name: "convergence-after-heal",
-    doc: "After all faults end, every running replica catches up with the other replicas.",
+    doc: "After all faults end, every running replica catches up with the other replicas. In the sharded service, every move ends.",
 };
 
 /// By the end of a run, each replica must have applied all entries that any replica had applied at `since`.

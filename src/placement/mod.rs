@@ -32,7 +32,7 @@ mod server;
 mod tests;
 
 pub use measurement::{MeasuredShare, PlacementExperiment, PlacementMeasurement, measure_placement};
-pub use server::Server;
+pub use server::{Server, choose_separate_servers};
 
 use crate::base::keys::choices;
 use crate::base::mix_bits;
@@ -153,23 +153,13 @@ impl Placement {
         self.servers[self.find_first_position(key)].id
     }
 
-    /// Returns the ids of `count` different servers, or of all servers if there are fewer.
-    ///
-    /// Each replica shares as little as possible with the earlier replicas. Sharing a host is worst, followed by
-    /// sharing a region, a zone and a rack. This rule takes precedence over weights: the only server of a zone
-    /// can get a replica of every key, as in Cassandra's `NetworkTopologyStrategy`.
+    /// Returns the ids of `count` different servers, or of all servers if there are fewer. See
+    /// [`choose_separate_servers`].
     pub fn find_replicas(&self, key: u64, count: usize) -> Vec<u32> {
         if count == 1 {
             return vec![self.find_server(key)];
         }
-        let mut candidates: Vec<&Server> = self.order_positions(key).map(|at| &self.servers[at]).collect();
-        let mut chosen: Vec<&Server> = Vec::with_capacity(count.min(candidates.len()));
-        while chosen.len() < count
-            && let Some(best) = (0..candidates.len()).min_by_key(|at| candidates[*at].count_sharing(&chosen))
-        {
-            chosen.push(candidates.remove(best));
-        }
-        chosen.iter().map(|server| server.id).collect()
+        choose_separate_servers(self.order_positions(key).map(|at| &self.servers[at]), count)
     }
 
     /// Returns the ids of all servers in the order of preference for `key`, regardless of their locations.
@@ -185,15 +175,20 @@ impl Placement {
                 weight_sums.partition_point(|sum| *sum <= remainder)
             }
             Lookup::Ring { points } => points[find_next_point(points, hash)].1 as usize,
-            Lookup::Rendezvous { has_equal_weights } => {
-                let rank = |at: &usize| rank_server(hash, &self.servers[*at], *has_equal_weights);
-                (0..self.servers.len()).min_by_key(rank).unwrap_or(0)
+            // Separate calls let the compiler remove the branch from the loop over the servers.
+            Lookup::Rendezvous { has_equal_weights: true } => {
+                self.find_lowest(|one| rank_server(hash, one, true))
             }
+            Lookup::Rendezvous { .. } => self.find_lowest(|one| rank_server(hash, one, false)),
             Lookup::Ranges(table) => {
                 let id = table.find_server(key);
                 self.servers.partition_point(|server| server.id < id)
             }
         }
+    }
+
+    fn find_lowest(&self, rank: impl Fn(&Server) -> u64) -> usize {
+        self.servers.iter().map(rank).enumerate().min_by_key(|(_, rank)| *rank).map_or(0, |(at, _)| at)
     }
 
     fn order_positions(&self, key: u64) -> impl Iterator<Item = usize> {

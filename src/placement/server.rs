@@ -56,7 +56,7 @@ impl Server {
     }
 
     /// Counts the `others` on the same host, and in the same region, zone and rack.
-    pub(super) fn count_sharing(&self, others: &[&Server]) -> [u32; 4] {
+    fn count_sharing(&self, others: &[&Server]) -> [u32; 4] {
         let mut counts = [0; 4];
         for other in others {
             let region = other.region == self.region;
@@ -66,4 +66,23 @@ impl Server {
         }
         counts
     }
+}
+
+/// Returns the ids of `count` servers that are unlikely to fail together. Earlier candidates are preferred.
+///
+/// Each server shares as little as possible with the servers before it. Sharing a host is worst, followed by sharing
+/// a region, a zone and a rack. This rule takes precedence over weights: the only server of a zone can get a replica
+/// of every key, as in Cassandra's `NetworkTopologyStrategy`.
+pub fn choose_separate_servers<'a>(
+    candidates: impl IntoIterator<Item = &'a Server>,
+    count: usize,
+) -> Vec<u32> {
+    let mut candidates: Vec<&Server> = candidates.into_iter().collect();
+    let mut chosen: Vec<&Server> = Vec::with_capacity(count.min(candidates.len()));
+    while chosen.len() < count
+        && let Some(best) = (0..candidates.len()).min_by_key(|at| candidates[*at].count_sharing(&chosen))
+    {
+        chosen.push(candidates.remove(best));
+    }
+    chosen.iter().map(|server| server.id).collect()
 }

@@ -16,9 +16,15 @@ pub mod primary_secondary;
 pub mod raft;
 mod raft_supervisors;
 mod setting_problems;
+mod shard_groups;
+pub mod sharded;
 
 use crate::base::keys::VariedValue;
-use crate::run::Protocol;
+use crate::concat_slices;
+use crate::monitor::CONVERGENCE;
+use crate::run::{self, Protocol};
+use shard_groups::ShippedGroups;
+use sharded::GroupProtocols;
 
 /// The docs and the command line list the protocols in the order of `PROTOCOLS`.
 pub const PROTOCOLS: &[Protocol] = &[
@@ -27,6 +33,12 @@ pub const PROTOCOLS: &[Protocol] = &[
     multi_paxos::PROTOCOL,
     primary_secondary::define_protocol::<raft::Raft>(),
     abd::PROTOCOL,
+    sharded::define_protocol::<ShippedGroups>(concat_slices![
+        sharded::CHECKS,
+        ShippedGroups::CHECKS,
+        &[CONVERGENCE],
+        run::CHECKS
+    ]),
 ];
 
 /// Returns a duration of `count` milliseconds, which swarm testing can select for a scenario key.

@@ -27,6 +27,7 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "network.link.to" | "faults.one_way_to" => "[2]",
         "faults.clog.to" | "faults.slow_link.to" | "faults.degrade.to" => "[2]",
         "clients.rate" => "1000",
+        "clients.balance" => "\"peak-ewma\"",
         "bandwidth" => "1000000",
         "buffer" => "65536",
         "faults.bridge" | "faults.star" => "2",
@@ -38,6 +39,9 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "paxos.phase1_quorum" => "5",
         // A read quorum must overlap every write quorum.
         "abd.read_quorum" | "abd.write_quorum" => "3",
+        "sharded.server" => "5",
+        "sharded.groups" | "sharded.replicas" | "sharded.shards" => "3",
+        "sharded.max_queue" => "100",
         "expect.sometimes" => "\"crashes\"",
         "contestant.name" => "\"today\"",
         "liveness.after" => "\"30s\"",
@@ -170,6 +174,7 @@ impl Reference {
                 let required = match key.name {
                     "buffer" => "bandwidth",
                     "read_back" => "until",
+                    "balance_decay" => "balance",
                     "arrivals" | "in_flight" => "rate",
                     "core" | "stop_at_recovery" => "after",
                     "nodes" | "since" => "set",

@@ -11,12 +11,13 @@ use crate::scenario::sections::{CONTESTANT, EXPECT};
 use crate::scenario::{ProtocolSpec, ScenarioSection, SectionRepetition};
 
 /// Planted bugs that a sweep of a new scenario file finds within a few seeds.
-const EASY_BUGS: [&str; 5] = [
+const EASY_BUGS: [&str; 6] = [
     "raft/truncates-always",
     "paxos/promise-not-persisted",
     "multi-paxos/accepts-below-promise",
     "primary-secondary/forgets-followers",
     "abd/reads-without-write-back",
+    "sharded/obeys-old-map",
 ];
 
 impl Reference {
@@ -55,6 +56,10 @@ impl Reference {
             if protocol.survives.contains(&fault) {
                 text += &format!("\n[[faults]]\nkind = \"{fault}\"\n{lines}");
             }
+        }
+        // Without moves, a scenario would not test what distinguishes a service with shards.
+        if protocol.admin_commands.iter().any(|command| command.name == "move") {
+            text += "\n[[faults]]\nkind = \"admin\"\ncommand = \"move\"\ntarget = \"leader\"\nevery = \"1s\"\nuntil = \"15s\"\n";
         }
         text
     }
@@ -106,6 +111,8 @@ impl Reference {
                 // A scenario cannot set both `clients.rate` and `clients.think`.
                 // The keys `clients.arrivals` and `clients.in_flight` require `clients.rate`.
                 "clients.rate" | "clients.arrivals" | "clients.in_flight" => format_toml_comment(&default),
+                // A scenario cannot set both `clients.balance` and `clients.ask`.
+                "clients.balance" | "clients.balance_decay" => format_toml_comment(&example),
                 _ if is_exclusive => format_toml_comment(&example),
                 _ => format!("#{}\n", if is_topology { example } else { default }),
             };

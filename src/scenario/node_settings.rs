@@ -113,9 +113,7 @@ impl Decoder<'_> {
         let keys: Vec<Key> = keys.collect();
         let decoded = self.decode_table(&keys, table, &[]);
         self.report_unknown_keys(&decoded, &keys.iter().map(|key| key.name).collect::<Vec<_>>(), "set");
-        for key in
-            keys.iter().filter(|key| belongs_to_cluster(key.kind) && decoded.keys.contains_key(key.name))
-        {
+        for key in keys.iter().filter(|key| belongs_to_cluster(key) && decoded.keys.contains_key(key.name)) {
             let title = format!("`{}` cannot differ between nodes", key.name);
             self.add_error(
                 decoded.keys[key.name].clone(),
@@ -127,12 +125,16 @@ impl Decoder<'_> {
     }
 }
 
-fn belongs_to_cluster(kind: KeyKind) -> bool {
-    matches!(
-        kind,
-        KeyKind::NodesOfRole
-            | KeyKind::NodesOfOptionalRole
-            | KeyKind::Moments(_)
-            | KeyKind::Count { unit: "nodes" | "replicas", .. }
-    )
+/// The documentation of any other key can end with this sentence, which the reader then enforces.
+const SAME_ON_ALL_NODES: &str = "The value must be the same on all nodes.";
+
+fn belongs_to_cluster(key: &Key) -> bool {
+    key.doc.ends_with(SAME_ON_ALL_NODES)
+        || matches!(
+            key.kind,
+            KeyKind::NodesOfRole
+                | KeyKind::NodesOfOptionalRole
+                | KeyKind::Moments(_)
+                | KeyKind::Count { unit: "nodes" | "replicas", .. }
+        )
 }

@@ -52,7 +52,12 @@ pub(super) fn find_clashing_observation(
     // The in-sync set is an observation of a supervisor, and the commit is one of a replica.
     let candidates =
         (0..later).filter(|index| invariant == "in-sync-completeness" || is_in_same_group(index));
-    let mut matching = candidates.filter(|&index| clashes(invariant, &words, report(index), violating));
+    let mut matching = candidates.filter(|&index| {
+        let earlier = report(index);
+        clashes_across_groups(invariant, &words, earlier, violating).unwrap_or_else(|| {
+            earlier.text.group() == violating.text.group() && clashes(invariant, &words, earlier, violating)
+        })
+    });
     // After a restart, a node repeats its observations. The first one has the cause.
     let exact = if is_about_latest_state(invariant, &words, violating) {
         matching.next_back()
@@ -68,10 +73,36 @@ pub(super) fn find_clashing_observation(
 fn is_about_latest_state(invariant: &str, words: &[&str], later: Reported) -> bool {
     match invariant {
         "leader-append-only" | "one-configuration" | "chosen-by-quorum" | "patient-failover" => true,
+        "single-owner" | "map-consistency" | "queue-limit" => true,
         "leader-completeness" | "in-sync-completeness" => later.is(&["Committed"]),
         "state-machine-safety" => words.contains(&"right"),
         _ => false,
     }
+}
+
+/// Returns `None` if the invariant is not about shards or their servers.
+fn clashes_across_groups(
+    invariant: &str,
+    words: &[&str],
+    earlier: Reported,
+    later: Reported,
+) -> Option<bool> {
+    let is_mentioned =
+        |name| words.windows(2).rfind(|pair| pair[0] == name).map(|pair| pair[1]) == earlier.field(name);
+    let is_of_named_group = earlier.text.group().is_some_and(|group| words.contains(&group));
+    let is_same_group = earlier.text.group() == later.text.group();
+    Some(match invariant {
+        "single-owner" => earlier.is(&["Stepped", "Hosted"]) && is_of_named_group && !is_same_group,
+        "complete-handover" => earlier.is(&["Wrote"]) && is_mentioned("key") && is_mentioned("revision"),
+        "map-consistency" if later.is(&["Changed"]) => {
+            earlier.is(&["Stepped", "Hosted"]) && is_of_named_group
+        }
+        "map-consistency" => earlier.is(&["Changed"]),
+        "zone-spread" => earlier.is(&["Hosted"]) && is_same_group && words.contains(&earlier.node),
+        // The server was idle before this request.
+        "queue-limit" => earlier.node == later.node && earlier.field("requests") == Some("1"),
+        _ => return None,
+    })
 }
 
 fn clashes(invariant: &str, words: &[&str], earlier: Reported, later: Reported) -> bool {

@@ -9,8 +9,18 @@ const KEPT_HASH_DIGITS: usize = 6;
 pub(super) struct DebugText<'a>(pub(super) &'a str);
 
 impl<'a> DebugText<'a> {
+    /// If a node hosts several groups, each observation begins with its group, as in `g2: Applied { … }`.
+    pub(super) fn group(self) -> Option<&'a str> {
+        let (group, _) = self.0.split_once(": ")?;
+        (!group.is_empty() && group.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit()))
+            .then_some(group)
+    }
+
     /// Skips the wrappers of roles and logs, so the name of `Log(Applied { … })` is `Applied`.
     pub(super) fn name(self) -> &'a str {
+        if let Some(group) = self.group() {
+            return DebugText(&self.0[group.len() + ": ".len()..]).name();
+        }
         let inner = ["First(", "Second(", "Log("].iter().find_map(|wrapper| self.0.strip_prefix(wrapper));
         match inner.filter(|inner| inner.starts_with(char::is_uppercase)) {
             Some(inner) => DebugText(inner).name(),

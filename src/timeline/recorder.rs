@@ -223,7 +223,9 @@ impl<'a> RunRecorder<'a> {
     fn on_observed(&mut self, lane: usize, text: &str, violated: &[&'static str]) {
         let (origin, text) = (self.find_origin_of_output(lane), shorten_debug_text(text));
         let fields = DebugText(&text);
-        if let Some(role) = fields.find_field("role").filter(|_| fields.name() == "Role") {
+        if let Some(role) =
+            fields.find_field("role").filter(|_| fields.name() == "Role" && fields.group().is_none())
+        {
             let describe = |name| Some(format!("{name} {}", fields.find_field(name)?));
             let term = ["term", "ballot", "epoch", "view"].into_iter().find_map(describe);
             self.nodes[lane].reports_roles = true;

@@ -36,6 +36,9 @@ fn each_planted_bug_has_an_exact_explanation() {
         let required: &[&str] = match text.split('`').nth(1).unwrap() {
             "linearizability" => &["contradict each other", " 1. ", " answered ", " 2. ", "is impossible."],
             "liveness" => &[" 1. ", "At the end, n0 is "],
+            "convergence-after-heal" => &["At the end, n0 is "],
+            // The nodes report their groups when they start, so there is no earlier cause.
+            "zone-spread" => &[" 1. n", " 2. n", "violates the invariant."],
             // The violation is that the acceptor made no observation.
             "chosen-by-quorum" => &["violates the invariant.\n      At "],
             _ => &[" 1. n", "\n      At ", " 2. n", "violates the invariant.\n      At "],

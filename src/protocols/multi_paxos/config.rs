@@ -116,7 +116,7 @@ impl MultiPaxosConfig {
         self.quorums == QuorumSystem::Majority
     }
 
-    pub(super) fn max_election_timeout_after_back_off(&self) -> SimDuration {
+    pub(crate) fn max_election_timeout_after_back_off(&self) -> SimDuration {
         self.election_timeout_max * MultiPaxosConfig::MAX_BACK_OFF
     }
 

@@ -1,0 +1,174 @@
+//! Measures how each placement method moves and spreads keys.
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, value_parser};
+use serde::Serialize;
+
+use super::{CommandContext, Result};
+use crate::placement::{PlacementExperiment, PlacementMethod, PlacementSettings, measure_placement};
+use crate::report::palette::{FAINT, style_text};
+
+/// Measure how many keys move when a server joins or leaves, and how evenly keys are spread
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  atropos placement
+  atropos placement --servers 10 --methods consistent-hashing --virtual-nodes 16
+  atropos placement --servers 9 --replicas 3 --zones 3 --weights 1,2")]
+pub(super) struct PlacementArguments {
+    /// Measure clusters with these numbers of servers
+    #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "3,10,100,1000")]
+    #[arg(value_parser = value_parser!(u32).range(2..=10_000))]
+    servers: Vec<u32>,
+    /// Measure only these methods [default: all]
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
+    #[arg(value_parser = PossibleValuesParser::new(PlacementMethod::NAMES).try_map(parse_method))]
+    methods: Vec<PlacementMethod>,
+    /// Put N points on the ring for each unit of a server's weight
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = value_parser!(u32).range(1..=10_000))]
+    virtual_nodes: u32,
+    /// Store each key on N servers
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u32).range(1..=16))]
+    replicas: u32,
+    /// Assign the servers to N zones in turn; the replicas of a key prefer different zones
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u32).range(1..=10_000))]
+    zones: u32,
+    /// Assign these weights to the servers in turn
+    #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "1")]
+    #[arg(value_parser = value_parser!(u32).range(1..=1_000))]
+    weights: Vec<u32>,
+    /// Place N keys [default: 1000 for each server]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=1_000_000_000))]
+    keys: Option<u64>,
+    /// Average N trials with different hash functions [default: 1000 / servers, at least 1]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1_000_000))]
+    trials: Option<u32>,
+    /// Print one JSON object for each row
+    #[arg(long, conflicts_with = "csv")]
+    json: bool,
+    /// Print CSV
+    #[arg(long)]
+    csv: bool,
+}
+
+/// A ring with more points would need gigabytes of memory.
+const MAX_RING_POINTS: u64 = 20_000_000;
+
+/// Shares are between 0 and 1. The `expected_…` fields are closed forms, for one replica and equal weights.
+#[derive(Serialize)]
+struct Row {
+    servers: u32,
+    method: &'static str,
+    keys: u64,
+    trials: u32,
+    join: f64,
+    expected_join: Option<f64>,
+    least_join: f64,
+    leave: f64,
+    expected_leave: Option<f64>,
+    least_leave: f64,
+    deviation: f64,
+    expected_deviation: Option<f64>,
+    max_load: f64,
+}
+
+const HEADING: &str = concat!(
+    "                                 % moved at a join         % moved at a leave      % deviation   highest\n",
+    "servers  method              measured formula   least   measured formula   least   measured formula  load",
+);
+
+fn parse_method(name: impl AsRef<str>) -> std::result::Result<PlacementMethod, &'static str> {
+    PlacementMethod::from_name(name.as_ref()).ok_or("unknown method")
+}
+
+impl PlacementArguments {
+    pub(super) fn has_machine_readable_output(&self) -> bool {
+        self.json || self.csv
+    }
+
+    fn list_experiments(&self) -> Result<Vec<PlacementExperiment>> {
+        let methods = if self.methods.is_empty() { &PlacementMethod::ALL[..] } else { &self.methods };
+        let max_weight = self.weights.iter().copied().max().unwrap_or(1);
+        let mut experiments = Vec::new();
+        for (servers, method) in
+            self.servers.iter().flat_map(|servers| methods.iter().map(|method| (*servers, *method)))
+        {
+            let replicas = self.replicas;
+            if servers <= replicas {
+                let problem =
+                    format!("{servers} servers cannot store {replicas} replicas after one server has left");
+                return Err(format!("{problem}: set `--servers` to {} or more", replicas + 1).into());
+            }
+            let points = u64::from(servers) * u64::from(max_weight) * u64::from(self.virtual_nodes);
+            if method == PlacementMethod::ConsistentHashing && points > MAX_RING_POINTS {
+                let problem = format!(
+                    "the ring would have up to {points} points, and the maximum is {MAX_RING_POINTS}"
+                );
+                return Err(format!("{problem}: reduce `--virtual-nodes` or `--weights`").into());
+            }
+            let mut settings =
+                PlacementSettings::new(method, self.keys.unwrap_or(1_000 * u64::from(servers)));
+            settings.virtual_nodes = self.virtual_nodes;
+            let (zones, weights) = (self.zones, self.weights.clone());
+            let trials = self.trials.unwrap_or((1_000 / servers).max(1));
+            experiments.push(PlacementExperiment { settings, servers, replicas, zones, weights, trials });
+        }
+        Ok(experiments)
+    }
+}
+
+/// Prints each row as soon as it is measured, because a large cluster takes seconds.
+pub(super) fn print_measurements(args: &PlacementArguments, session: &mut CommandContext) -> Result<()> {
+    let experiments = args.list_experiments()?;
+    if !args.has_machine_readable_output() {
+        writeln!(session.out, "{}", style_text(FAINT, HEADING))?;
+    }
+    for (number, experiment) in experiments.iter().enumerate() {
+        session.out.flush()?;
+        let row = measure_row(experiment);
+        if args.json {
+            session.write_json(&row)?;
+        } else if args.csv {
+            let mut csv = csv::WriterBuilder::new().has_headers(number == 0).from_writer(Vec::new());
+            csv.serialize(&row).expect("a row has only numbers and a name");
+            session.out.write_all(&csv.into_inner().expect("a vector accepts all bytes"))?;
+        } else {
+            writeln!(session.out, "{}", format_row(&row))?;
+        }
+    }
+    Ok(())
+}
+
+fn measure_row(experiment: &PlacementExperiment) -> Row {
+    let found = measure_placement(experiment);
+    Row {
+        servers: experiment.servers,
+        method: experiment.settings.method.name(),
+        keys: experiment.settings.keys,
+        trials: experiment.trials,
+        join: found.join.measured,
+        expected_join: found.join.expected,
+        least_join: found.join.least,
+        leave: found.leave.measured,
+        expected_leave: found.leave.expected,
+        least_leave: found.leave.least,
+        deviation: found.deviation,
+        expected_deviation: found.expected_deviation,
+        max_load: found.max_load,
+    }
+}
+
+fn format_row(row: &Row) -> String {
+    let format_shares = |shares: &[Option<f64>]| -> String {
+        let format = |share: &Option<f64>| match share.map(|share| 100.0 * share) {
+            None => "-".to_owned(),
+            Some(percent) if (0.0005..0.995).contains(&percent) => format!("{percent:.3}"),
+            Some(percent) => format!("{percent:.2}"),
+        };
+        shares.iter().map(|share| format!("{:>8}", format(share))).collect()
+    };
+    let join = format_shares(&[Some(row.join), row.expected_join, Some(row.least_join)]);
+    let leave = format_shares(&[Some(row.leave), row.expected_leave, Some(row.least_leave)]);
+    let deviation = format_shares(&[Some(row.deviation), row.expected_deviation]);
+    format!("{:>7}  {:<20}{join}   {leave}   {deviation}{:>6.2}", row.servers, row.method, row.max_load)
+}

@@ -1,0 +1,288 @@
+//! The scenario keys of the sharded service, their validation, the critical moments and the planted bugs.
+
+use crate::balancing::{BalancingPolicy, BalancingSettings};
+use crate::base::keys::VariedValue::{Count, Flag, With, Word};
+use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, choices, settings};
+use crate::base::{Latency, SimDuration};
+use crate::concat_slices;
+use crate::placement::PlacementMethod;
+use crate::protocols::planted_bugs::planted_bugs;
+use crate::protocols::{moments, ms, setting_problems};
+
+const FRONT_ENDS: &str = "front-end";
+
+pub(super) const SECTION: Section = Section {
+    name: "sharded",
+    doc: "Settings of the sharded key-value service. The shards divide the keys of `[clients]` into ranges.",
+    keys: concat_slices![ROLES, Config::KEYS, &[Key::moments(MOMENTS)]],
+};
+
+const ROLES: &[Key] = &[
+    Key::new(
+        FRONT_ENDS,
+        KeyKind::NodesOfOptionalRole,
+        "Number of front ends, which are the first nodes of the cluster. Front ends store nothing, and route \
+         requests to the servers. Without front ends, each client routes its own requests.",
+    )
+    .with_default("0"),
+    Key::new(
+        "server",
+        KeyKind::NodesOfRole,
+        "Number of servers, which host the replicas of all groups. By default, all nodes except the front ends \
+         are servers.",
+    ),
+];
+
+const MAX_NODES: u32 = 1_000;
+const DELAY: KeyKind = KeyKind::Duration { min: SimDuration::ZERO, max: SimDuration::from_secs(3_600) };
+
+settings! {
+    /// The settings of one node.
+    #[derive(Clone, PartialEq, Debug)]
+    pub(in crate::protocols) struct Config {
+        /// Number of front ends.
+        pub(super) front_ends: u32 => settings.count(FRONT_ENDS).unwrap_or(0) as u32;
+        /// Number of servers.
+        pub(super) servers: u32 => nodes.saturating_sub(front_ends);
+        /// Protocol that replicates each group. With `primary-secondary`, writes need a majority
+        /// of the replicas in the in-sync set, and each replica has a supervisor on its server. ABD and single-decree Paxos have no log that could
+        /// order a move with the writes. The map always uses Raft. The value must be the same on all nodes.
+        pub(super) group: GroupKind = "raft";
+        /// Number of groups that can store shards. The value must be the same on all nodes.
+        pub(super) groups: u32 = 3, KeyKind::count(1..=10_000, "groups");
+        /// Number of groups that store no shards until the admin command `add-group` adds them. The last
+        /// groups are the spare groups. The value must be the same on all nodes.
+        pub(super) spare_groups: u32 = 0, KeyKind::count(0..=9_999, "groups");
+        /// Initial number of shards, by default one for each group that is not spare. If there are more shards
+        /// than keys, the last shards stay empty. The value must be the same on all nodes.
+        pub(super) shards: u32 = groups.saturating_sub(spare_groups).max(1), KeyKind::count(1..=20_000, "shards");
+        /// Number of servers that host each group. The default is 3, or the number of servers if that is lower.
+        pub(in crate::protocols) replicas: u32 = servers.min(3), KeyKind::count(1..=21, "replicas");
+        /// How shards are assigned to groups, and groups to servers. With `[topology]`, the replicas of a group
+        /// are in different regions, zones and racks if possible. The value must be the same on all nodes.
+        pub(super) placement: PlacementMethod = "ranges";
+        /// With `placement = "consistent-hashing"`, the number of points on the ring for each group, and for
+        /// each unit of a server's weight. The value must be the same on all nodes.
+        pub(super) virtual_nodes: u32 = 100, KeyKind::count(1..=1_000, "points");
+        /// Weight of a server: a server with a higher weight hosts more groups. Set weights in
+        /// `[[node_settings]]`. Only the weights at the start of the run count.
+        pub(super) weight: u32 = 1, KeyKind::count(1..=16, "");
+        /// Replicas that answer reads. With `leader`, the leader of the group answers. With `follower`, any
+        /// replica answers after it has asked the leader for the commit index; this needs Raft groups. With
+        /// `stale`, any replica answers from its own state, and the default of `[check] levels` is
+        /// `linearizable-writes`. The value must be the same on all nodes.
+        pub(in crate::protocols) reads: ReadMode = "leader";
+        /// Load-balancing policy with which a front end chooses the replica for a read, if `reads` is
+        /// `follower` or `stale`. Without front ends, clients use this policy unless `clients.balance` is set.
+        pub(super) balance: BalancingPolicy = "two-choices";
+        /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls to 37 %.
+        pub(super) balance_decay: SimDuration = "10s", KeyKind::TIMEOUT;
+        /// Time that a server works on each request of a client. A server works on one request at a time, and
+        /// further requests wait in a queue. Messages between servers do not wait.
+        pub(super) request_time: Latency = "0s";
+        /// If set, the check `queue-limit` fails when a server has more requests in its queue. The value must
+        /// be the same on all nodes.
+        pub(super) max_queue: Option<u32> = None, KeyKind::count(1..=1_000_000, "requests");
+        /// If true, a server sends the heartbeats of all its groups to another server in one message, and
+        /// receives all responses in one message.
+        pub(super) share_heartbeats: bool = true;
+        /// Interval at which the leader of a group sends heartbeats.
+        pub(in crate::protocols) heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
+        /// Minimum time without a leader before a replica starts an election. The controller also repeats an
+        /// unanswered request after this time.
+        pub(in crate::protocols) election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
+        /// Maximum time without a leader before a replica starts an election.
+        pub(in crate::protocols) election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
+        /// Number of log entries between two snapshots of a replica. The replica keeps a tenth as many old
+        /// entries for lagging followers.
+        pub(in crate::protocols) snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
+        /// Maximum number of keys that a move copies in one step.
+        pub(super) copy_batch: u32 = 100, KeyKind::count(1..=1_000_000, "keys");
+        /// Maximum number of moves at the same time after `add-group` or `remove-group`. The value must be the
+        /// same on all nodes.
+        pub(super) max_moves: u32 = 4, KeyKind::count(1..=1_000, "moves");
+        /// Time without a response from one of the two groups after which the controller rolls back a move.
+        /// After the map names the new group, a move is never rolled back.
+        pub(super) move_timeout: SimDuration = "1s", KeyKind::TIMEOUT;
+        /// Time for which the old group keeps its copy of a moved shard. During this time, the shard cannot
+        /// move, split or merge. The value must be the same on all nodes.
+        pub(super) cleanup_delay: SimDuration = "100ms", DELAY;
+        /// The enabled planted bugs.
+        pub(in crate::protocols) bugs: Bugs => Bugs::from_names(bugs);
+    }
+    pub(in crate::protocols) fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self;
+}
+
+choices! {
+    pub(super) enum GroupKind {
+        /// Raft, with pre-vote and check-quorum.
+        Raft = "raft",
+        /// Multi-Paxos.
+        MultiPaxos = "multi-paxos",
+        /// Primary/secondary replication with an in-sync set.
+        PrimarySecondary = "primary-secondary",
+    }
+}
+
+choices! {
+    pub(in crate::protocols) enum ReadMode {
+        /// The leader answers after it has confirmed its leadership.
+        Leader = "leader",
+        /// Any replica answers after it has applied all entries up to the leader's commit index.
+        Follower = "follower",
+        /// Any replica answers from its own state.
+        Stale = "stale",
+    }
+}
+
+/// The age of the metrics with the planted bug [`Bug::StaleMetrics`].
+const STALE_REFRESH_INTERVAL: SimDuration = SimDuration::from_ms(500);
+
+impl Config {
+    pub(super) fn create_balancing_settings(&self) -> BalancingSettings {
+        let mut settings = BalancingSettings::new(self.balance);
+        settings.decay = self.balance_decay;
+        self.plant_balancing_bug(settings)
+    }
+
+    pub(super) fn plant_balancing_bug(&self, mut settings: BalancingSettings) -> BalancingSettings {
+        if self.bugs.has_bug(Bug::StaleMetrics) {
+            settings.refresh_interval = STALE_REFRESH_INTERVAL;
+        }
+        settings
+    }
+
+    pub(super) fn count_map_replicas(&self) -> u32 {
+        self.servers.min(3)
+    }
+
+    pub(super) fn problems(&self) -> Vec<KeyProblem> {
+        let Config { servers, replicas, groups, spare_groups, .. } = *self;
+        let problem = |is_wrong: bool, key, other, message: String| {
+            is_wrong.then(|| KeyProblem::new(key, message).conflicting_with(other))
+        };
+        let too_few_servers = format!("{servers} servers cannot host {replicas} replicas of a group");
+        let all_spare = format!("all {groups} groups would be spare, but one group must store the shards");
+        let needs_raft = self.reads == ReadMode::Follower && self.group != GroupKind::Raft;
+        let no_follower_reads = format!("{} has no linearizable reads from followers", self.group);
+        let min = ("election_timeout_min", self.election_timeout_min);
+        let problems = [
+            setting_problems::check_node_count(self.front_ends + servers, MAX_NODES),
+            problem(replicas > servers, "replicas", "nodes", too_few_servers),
+            problem(spare_groups >= groups, "spare_groups", "groups", all_spare),
+            problem(needs_raft, "reads", "group", no_follower_reads),
+            KeyProblem::check_min_duration(("election_timeout_max", self.election_timeout_max), min),
+            setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "followers"),
+        ];
+        problems.into_iter().flatten().collect()
+    }
+
+    /// A scenario may state the default of such a key.
+    pub(super) fn find_keys_without_effect(&self) -> Vec<KeyProblem> {
+        let default = Config::from_settings(&Settings::default(), 1, &[]);
+        let has_ring = self.placement == PlacementMethod::ConsistentHashing;
+        let (has_choice, has_decay) =
+            (self.reads != ReadMode::Leader, self.balance == BalancingPolicy::PeakEwma);
+        let needs = [
+            (
+                "virtual_nodes",
+                has_ring || self.virtual_nodes == default.virtual_nodes,
+                "placement",
+                "\"consistent-hashing\"",
+            ),
+            ("balance", has_choice || self.balance == default.balance, "reads", "\"follower\" or \"stale\""),
+            (
+                "balance_decay",
+                has_decay || self.balance_decay == default.balance_decay,
+                "balance",
+                "\"peak-ewma\"",
+            ),
+        ];
+        let unused = needs.into_iter().filter(|(_, is_valid, ..)| !is_valid);
+        let describe = |(key, _, other, value)| {
+            let message = format!("this key has no effect unless `{other}` is {value}");
+            KeyProblem::new(key, message).conflicting_with(other).mark_unused_setting()
+        };
+        unused.map(describe).collect()
+    }
+}
+
+pub(super) const VARIATIONS: &[Variation] = &[
+    Variation::new("placement", &[Word("modulo"), Word("consistent-hashing"), Word("rendezvous")]),
+    Variation::new("shards", &[Count(1), Count(4), Count(8)]),
+    Variation::new("share_heartbeats", &[Flag(false)]),
+    Variation::new("snapshot_after", &[Count(5), Count(20), Count(100)]),
+    Variation::new("copy_batch", &[Count(1), Count(2)]),
+    Variation::new("move_timeout", &[ms(150), ms(300)]),
+    Variation::new("cleanup_delay", &[ms(0), ms(500)]),
+    Variation::new(
+        "reads",
+        &[
+            With(&Word("follower"), &[("balance", Word("round-robin"))]),
+            With(&Word("follower"), &[("balance", Word("hash"))]),
+            With(&Word("follower"), &[("balance", Word("peak-ewma"))]),
+        ],
+    ),
+];
+
+pub(super) const FROZEN: Moment = Moment {
+    name: "frozen",
+    doc: "A group stopped serving a shard that moves. The node leads this group, and the target `peer` is the \
+          controller.",
+};
+pub(super) const MOVE_COMMITTED: Moment = Moment {
+    name: "move-committed",
+    doc: "The controller learned that the map names the new group of a shard. The new group does not serve the \
+          shard yet.",
+};
+pub(super) const ACTIVATED: Moment = Moment {
+    name: "activated",
+    doc: "A group started to serve a moved shard. The node leads this group, and the target `peer` is the \
+          controller.",
+};
+pub(super) const ROLLING_BACK: Moment =
+    Moment { name: "rolling-back", doc: "The controller starts to roll back a move." };
+
+/// Servers report only these moments of their groups.
+pub(super) const GROUP_MOMENTS: &[Moment] =
+    &[moments::ELECTED, moments::FIRST_COMMIT, moments::SNAPSHOT_INSTALLED, moments::COMPACTED];
+
+const MOMENTS: &[Moment] = concat_slices![&[FROZEN, MOVE_COMMITTED, ROLLING_BACK, ACTIVATED], GROUP_MOMENTS];
+
+planted_bugs! {
+    Bugs {
+        /// A group does not check that it owns a key, and serves every request that an old map sends to it.
+        ObeysOldMap = "sharded/obeys-old-map",
+        /// A leader checks that its group owns a key when a write arrives, but not when it applies the write.
+        /// The old group can acknowledge a write after it has handed over the shard.
+        ChecksOwnerOnArrival = "sharded/checks-owner-on-arrival",
+        /// A move copies the values without the client sessions. The new group applies a retried write again.
+        DropsSessions = "sharded/drops-sessions",
+        /// The old group rejects writes to a frozen shard, but answers reads until it deletes its copy.
+        ReadsWhileFrozen = "sharded/reads-while-frozen",
+        /// Only the leader of the old group freezes a shard. After a failover, the new leader serves the shard.
+        FreezesOnlyLeader = "sharded/freezes-only-leader",
+        /// A snapshot does not record that a shard is frozen.
+        SnapshotForgetsFreeze = "sharded/snapshot-forgets-freeze",
+        /// A group accepts the rollback of any move. The late rollback of an earlier move can unfreeze a shard.
+        RollbackIgnoresId = "sharded/rollback-ignores-id",
+        /// A group checks only the first key of a range for later moves. After a split, a late command for the
+        /// old shard can overwrite the second half.
+        IgnoresOverlap = "sharded/ignores-overlap",
+        /// If a new controller finds a committed move, it does not activate the shard in the new group.
+        SkipsActivation = "sharded/skips-activation",
+        /// A new controller does not continue the moves of earlier controllers. A shard can stay frozen.
+        AbandonsMove = "sharded/abandons-move",
+        /// The map splits a shard that is moving, and forgets that the second half moves too.
+        SplitsWhileMoving = "sharded/splits-while-moving",
+        /// The map merges two shards without first moving them to the same group.
+        MergesAcrossGroups = "sharded/merges-across-groups",
+        /// The new leader of a Raft group answers reads before it has committed an entry of its own term.
+        ReadsBeforeNoop = "sharded/reads-before-noop",
+        /// The placement ignores the topology, so one zone can have a majority of a group's replicas.
+        IgnoresZones = "sharded/ignores-zones",
+        /// Load balancers renew their metrics only every 500 ms. In between, all requests go to the server that
+        /// had the lowest load (herding).
+        StaleMetrics = "sharded/stale-metrics",
+    }
+}

@@ -1,0 +1,191 @@
+//! Runs one member of a group on a server, and combines the heartbeats of all groups.
+//!
+//! **Shared heartbeats**, as in CockroachDB and TiKV. A server has one heartbeat timer instead of one for each
+//! group. When the timer fires, the server collects the messages of all its groups, and sends one message to each
+//! other server. The receiver combines its responses in the same way. Each group still handles each heartbeat.
+//!
+//! Each member has its own journal. The write barrier belongs to the server: as with a shared write-ahead log, the
+//! messages of a group also wait for earlier writes of other groups.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::config::GROUP_MOMENTS;
+use super::message::{GroupMessage, Message, Observation, Timer};
+use super::node::ShardedNode;
+use super::{GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
+use crate::base::keys::Moment;
+use crate::base::{ClientId, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket};
+use crate::process::{Context, Either, Process, ProcessHost, RequestId, SendTiming};
+
+pub(super) type AnyMessage<M, G> = Either<<M as Process>::Message, <G as Process>::Message>;
+pub(super) type AnyRecord<M, G> = Either<<M as Process>::Record, <G as Process>::Record>;
+pub(super) type AnyTimer<M, G> = Either<<M as Process>::Timer, <G as Process>::Timer>;
+type AnyObservation<M, G> = Either<<M as Process>::Observation, <G as Process>::Observation>;
+type Batches<M, G> = BTreeMap<NodeId, Vec<GroupMessage<AnyMessage<M, G>>>>;
+
+/// The state that all members on a server share. `M` is the protocol of the map, and `G` that of the groups.
+pub(super) struct MemberHost<M: Process, G: Process> {
+    pub(super) layout: Arc<Layout>,
+    shares_heartbeats: bool,
+    /// The member that waits for each disk write.
+    pub(super) writes: HashTable<Ticket, ReplicaId>,
+    /// While the server handles heartbeats, it collects the messages for each other server here.
+    batches: Option<Batches<M, G>>,
+}
+
+/// The state that the server keeps for each member, beside the process.
+pub(super) struct MemberSlot<Q: Process> {
+    pub(super) id: ReplicaId,
+    pub(super) journal: JournalId,
+    /// The timers that fire with the next heartbeat of the server.
+    pub(super) heartbeat_timers: Vec<Q::Timer>,
+}
+
+/// Converts the outputs of a member with the protocol `Q`, which is either `M` or `G`.
+pub(super) struct Wrappers<M: Process, G: Process, Q: Process> {
+    message: fn(Q::Message) -> AnyMessage<M, G>,
+    record: fn(Q::Record) -> AnyRecord<M, G>,
+    timer: fn(Q::Timer) -> AnyTimer<M, G>,
+    observation: fn(Q::Observation) -> AnyObservation<M, G>,
+    is_heartbeat_timer: fn(Q::Timer) -> bool,
+}
+
+/// The responses that a member sent during a handler.
+pub(super) type Responses<Q> = Vec<(ClientId, RequestId, <Q as Process>::Response)>;
+
+impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> {
+    pub(super) const MAP: Wrappers<M, G, M> = Wrappers {
+        message: Either::First,
+        record: Either::First,
+        timer: Either::First,
+        observation: Either::First,
+        is_heartbeat_timer: M::is_heartbeat_timer,
+    };
+
+    pub(super) const DATA: Wrappers<M, G, G> = Wrappers {
+        message: Either::Second,
+        record: Either::Second,
+        timer: Either::Second,
+        observation: Either::Second,
+        is_heartbeat_timer: G::is_heartbeat_timer,
+    };
+
+    pub(super) fn new(layout: Arc<Layout>, shares_heartbeats: bool) -> Self {
+        MemberHost { layout, shares_heartbeats, writes: HashTable::new(), batches: None }
+    }
+
+    /// Calls `handler` with the context of a member. The caller must send the returned responses.
+    pub(super) fn run_member<Q: Process, T>(
+        &mut self,
+        slot: &mut MemberSlot<Q>,
+        wrappers: &Wrappers<M, G, Q>,
+        ctx: &mut Context<ShardedNode<M, G>>,
+        handler: impl FnOnce(&mut Context<Q>) -> T,
+    ) -> (T, Responses<Q>) {
+        let mut inner = MemberContext { outer: ctx, host: self, slot, wrappers, responses: Vec::new() };
+        (handler(&mut inner), inner.responses)
+    }
+
+    pub(super) fn start_batches(&mut self) {
+        self.batches = Some(BTreeMap::new());
+    }
+
+    /// Returns the collected messages for each server.
+    pub(super) fn finish_batches(&mut self) -> Batches<M, G> {
+        self.batches.take().unwrap_or_default()
+    }
+}
+
+struct MemberContext<'a, 'b, M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> {
+    outer: &'a mut Context<'b, ShardedNode<M, G>>,
+    host: &'a mut MemberHost<M, G>,
+    slot: &'a mut MemberSlot<Q>,
+    wrappers: &'a Wrappers<M, G, Q>,
+    responses: Responses<Q>,
+}
+
+impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> MemberContext<'_, '_, M, G, Q> {
+    fn find_server(&self, member: NodeId) -> NodeId {
+        self.host.layout.find_server(ReplicaId { member: member.0, ..self.slot.id })
+    }
+
+    fn is_shared(&self, timer: Q::Timer) -> bool {
+        self.host.shares_heartbeats && (self.wrappers.is_heartbeat_timer)(timer)
+    }
+
+    fn remember_write(&mut self, write: Ticket) -> Ticket {
+        self.host.writes.insert(write, self.slot.id);
+        write
+    }
+}
+
+impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> ProcessHost<Q>
+    for MemberContext<'_, '_, M, G, Q>
+{
+    fn now(&self) -> SimTime {
+        self.outer.now()
+    }
+
+    fn id(&self) -> NodeId {
+        NodeId(self.slot.id.member)
+    }
+
+    fn send_message(&mut self, to: NodeId, message: Q::Message, when: SendTiming) {
+        let (server, from) = (self.find_server(to), self.slot.id.member);
+        let to = ReplicaId { member: to.0, ..self.slot.id };
+        let message = GroupMessage { from, to, message: (self.wrappers.message)(message) };
+        match &mut self.host.batches {
+            Some(batches) => batches.entry(server).or_default().push(message),
+            None => self.outer.send_message(server, Message::Group(message), when),
+        }
+    }
+
+    fn reply(&mut self, client: ClientId, id: RequestId, response: Q::Response) {
+        self.responses.push((client, id, response));
+    }
+
+    fn write_record(&mut self, journal: JournalId, record: Q::Record, barrier: bool) -> Ticket {
+        assert_eq!(journal, JournalId::default(), "a member has one journal");
+        let write = self.outer.write_record(self.slot.journal, (self.wrappers.record)(record), barrier);
+        self.remember_write(write)
+    }
+
+    fn compact_journal(&mut self, journal: JournalId, records: Vec<Q::Record>) -> Ticket {
+        assert_eq!(journal, JournalId::default(), "a member has one journal");
+        let records = records.into_iter().map(self.wrappers.record).collect();
+        let write = self.outer.compact_journal(self.slot.journal, records);
+        self.remember_write(write)
+    }
+
+    fn set_timer(&mut self, timer: Q::Timer, after: SimDuration) {
+        if !self.is_shared(timer) {
+            self.outer.set_timer(Timer::Replica(self.slot.id, (self.wrappers.timer)(timer)), after);
+        } else if !self.slot.heartbeat_timers.contains(&timer) {
+            self.slot.heartbeat_timers.push(timer);
+        }
+    }
+
+    fn cancel_timer(&mut self, timer: Q::Timer) {
+        self.slot.heartbeat_timers.retain(|other| *other != timer);
+        self.outer.cancel_timer(Timer::Replica(self.slot.id, (self.wrappers.timer)(timer)));
+    }
+
+    fn draw_random_number(&mut self) -> u64 {
+        self.outer.draw_random_number()
+    }
+
+    fn has_monitors(&self) -> bool {
+        self.outer.has_monitors()
+    }
+
+    fn observe(&mut self, observation: Q::Observation) {
+        self.outer.observe(Observation::Replica(self.slot.id, (self.wrappers.observation)(observation)));
+    }
+
+    fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
+        if GROUP_MOMENTS.iter().any(|declared| declared.name == moment.name) {
+            self.outer.report_moment(moment, peer.map(|peer| self.find_server(peer)));
+        }
+    }
+}

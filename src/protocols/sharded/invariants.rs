@@ -1,0 +1,179 @@
+//! Invariants of shards, which hold across groups.
+//!
+//! All replicas of a group report the same events, and some report them late. Only the first report of each
+//! position counts. A replica reports an event before it responds, so the monitor sees causes before their effects.
+//! A crash can lose a report; the controller then repeats its command.
+
+use std::collections::BTreeMap;
+
+use super::shard_map::{MapVersion, MoveId, Shard};
+use super::store::{RangeState, StoreEvent};
+use super::{GroupId, KeyRange, Layout};
+use crate::base::keys::CheckSpec;
+use crate::base::{SimDuration, SimTime};
+use crate::monitor::Violations;
+
+pub(super) const SINGLE_OWNER: CheckSpec = CheckSpec {
+    name: "single-owner",
+    doc: "No two groups serve a key at the same time, and no group writes a key that another group serves.",
+};
+
+pub(super) const COMPLETE_HANDOVER: CheckSpec = CheckSpec {
+    name: "complete-handover",
+    doc: "A group that starts to serve a shard has every committed write and every client session of the shard.",
+};
+
+pub(super) const MAP_CONSISTENCY: CheckSpec = CheckSpec {
+    name: "map-consistency",
+    doc: "The shards of the map have no gaps or overlaps. If a shard is not moving, its group serves all its keys.",
+};
+
+#[derive(Debug)]
+pub(super) struct ShardInvariants {
+    keys: u32,
+    /// The latest position and the served ranges of each group.
+    groups: Vec<(u64, Vec<KeyRange>)>,
+    /// Maps the start of each served range to its end and its group.
+    owners: BTreeMap<u32, (u32, GroupId)>,
+    /// The latest revision and digest of each key, and the group that wrote them.
+    rows: BTreeMap<u32, (u64, u64, GroupId)>,
+    pub(super) map: MapVersion,
+    /// The time of the latest step of each unfinished move.
+    progress: BTreeMap<MoveId, SimTime>,
+}
+
+impl ShardInvariants {
+    pub(super) fn new(layout: &Layout, map: MapVersion) -> Self {
+        let mut groups = vec![(0, Vec::new()); layout.list_data_groups().len()];
+        layout.shards.iter().for_each(|(range, group)| groups[group.0 as usize].1.push(*range));
+        let owners = layout.shards.iter().map(|(range, group)| (range.start, (range.end, *group))).collect();
+        let (keys, rows, progress) = (layout.count_keys(), BTreeMap::new(), BTreeMap::new());
+        ShardInvariants { keys, groups, owners, rows, map, progress }
+    }
+
+    pub(super) fn on_store_event(
+        &mut self,
+        at: SimTime,
+        group: GroupId,
+        event: &StoreEvent,
+        found: &mut Violations,
+    ) {
+        let (StoreEvent::Wrote { position, .. } | StoreEvent::Stepped { position, .. }) = *event;
+        let latest = &mut self.groups[group.0 as usize].0;
+        if position <= *latest {
+            return;
+        }
+        *latest = position;
+        match *event {
+            StoreEvent::Wrote { key, revision, digest, .. } => {
+                let other = self.find_owner(key).map(|(_, owner)| owner).filter(|owner| *owner != group);
+                let describe = |owner| Err(format!("{group:?} wrote key {key}, which {owner:?} serves"));
+                found.record_if_violated(at, SINGLE_OWNER, other.map_or(Ok(()), describe));
+                self.rows.insert(key, (revision, digest, group));
+            }
+            StoreEvent::Stepped { id, range, state, ref served, ref rows, .. } => {
+                self.progress.entry(id).and_modify(|latest| *latest = at);
+                found.record_if_violated(at, SINGLE_OWNER, self.replace_served_ranges(group, served));
+                if state == RangeState::Serving {
+                    found.record_if_violated(at, COMPLETE_HANDOVER, self.check_rows(group, range, rows));
+                }
+                let shards = &self.map.shards
+                    [self.map.find_position(range.start)..=self.map.find_position(range.end - 1)];
+                found.record_if_violated(
+                    at,
+                    MAP_CONSISTENCY,
+                    shards.iter().try_for_each(|one| self.check_shard(one)),
+                );
+            }
+        }
+    }
+
+    pub(super) fn on_map(&mut self, at: SimTime, map: &MapVersion, found: &mut Violations) {
+        if map.version <= self.map.version {
+            return;
+        }
+        let previous = std::mem::replace(&mut self.map, map.clone());
+        let is_changed = |shard: &&Shard| previous.find_shard(shard.range.start) != *shard;
+        let check_changed =
+            || map.shards.iter().filter(is_changed).try_for_each(|shard| self.check_shard(shard));
+        found.record_if_violated(at, MAP_CONSISTENCY, self.check_coverage().and_then(|()| check_changed()));
+        let find_progress = |shard: &Shard| {
+            let id = shard.moving?.id;
+            Some((id, self.progress.get(&id).copied().filter(|_| !is_changed(&shard)).unwrap_or(at)))
+        };
+        self.progress = map.shards.iter().filter_map(find_progress).collect();
+    }
+
+    /// A move is stuck if its next step was due before `since`. `pause` is the longest pause between two steps.
+    pub(super) fn check_progress(&self, since: SimTime, pause: SimDuration) -> Result<(), String> {
+        self.map.shards.iter().filter_map(|shard| Some((shard.range, shard.moving?))).try_for_each(
+            |(range, moving)| {
+                let (id, latest) = (moving.id, self.progress[&moving.id]);
+                let describe =
+                    || format!("move {id:?} of the keys {range:?} has made no progress since {latest}");
+                if latest + pause >= since { Ok(()) } else { Err(describe()) }
+            },
+        )
+    }
+
+    /// Returns the end and the group of the served range that contains `key`.
+    fn find_owner(&self, key: u32) -> Option<(u32, GroupId)> {
+        self.owners.range(..=key).next_back().map(|(_, owner)| *owner).filter(|(end, _)| key < *end)
+    }
+
+    fn replace_served_ranges(&mut self, group: GroupId, served: &[KeyRange]) -> Result<(), String> {
+        for range in std::mem::replace(&mut self.groups[group.0 as usize].1, served.to_vec()) {
+            self.owners.remove(&range.start);
+        }
+        for range in served {
+            if let Some((start, (end, other))) = self.owners.range(..range.end).next_back()
+                && *end > range.start
+            {
+                let both = KeyRange { start: range.start.max(*start), end: range.end.min(*end) };
+                return Err(format!("{group:?} and {other:?} both serve the keys {both:?}"));
+            }
+            self.owners.insert(range.start, (range.end, group));
+        }
+        Ok(())
+    }
+
+    /// A row can be newer than the latest known write, because a crash can lose the report of a write.
+    fn check_rows(&self, group: GroupId, range: KeyRange, rows: &[(u32, u64, u64)]) -> Result<(), String> {
+        self.rows.range(range.keys()).try_for_each(|(key, &(revision, digest, writer))| {
+            let row = rows.binary_search_by_key(key, |(key, ..)| *key).map(|at| rows[at]);
+            let (_, own_revision, own_digest) = row.unwrap_or((*key, 0, 0));
+            let start = format!("{group:?} starts to serve key {key} with revision {own_revision}");
+            if own_revision < revision {
+                Err(format!("{start}, but {writer:?} has committed revision {revision}"))
+            } else if own_revision == revision && own_digest != digest {
+                Err(format!("{start}, but the value or the client sessions differ from those in {writer:?}"))
+            } else {
+                Ok(())
+            }
+        })
+    }
+
+    fn check_coverage(&self) -> Result<(), String> {
+        let ends = [0].into_iter().chain(self.map.shards.iter().map(|shard| shard.range.end));
+        let starts = self.map.shards.iter().map(|shard| shard.range.start).chain([self.keys]);
+        let describe =
+            |(end, start)| Err(format!("a shard ends before key {end}, but the next starts at key {start}"));
+        ends.zip(starts).find(|(end, start)| end != start).map_or(Ok(()), describe)
+    }
+
+    fn check_shard(&self, Shard { range, group, moving, .. }: &Shard) -> Result<(), String> {
+        let mut key = range.start;
+        while key < range.end && moving.is_none() {
+            match self.find_owner(key) {
+                Some((end, owner)) if owner == *group => key = end,
+                other => {
+                    let owner = other.map_or("no group".to_owned(), |(_, owner)| format!("{owner:?}"));
+                    return Err(format!(
+                        "the map assigns the keys {range:?} to {group:?}, but {owner} serves key {key}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}

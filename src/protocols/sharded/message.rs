@@ -1,0 +1,235 @@
+//! Messages, timers and observations of the sharded service.
+
+use std::fmt::{self, Debug};
+use std::sync::Arc;
+
+use super::shard_map::{MapVersion, MoveId};
+use super::store::{SessionOperation, StoreAnswer, StoreCommand, StoreEvent};
+use super::{GroupId, ReplicaId};
+use crate::base::{ClientId, NodeId};
+use crate::process::{Either, Payload, RequestId, rename_nodes_in_text};
+use crate::workload::Reply;
+
+/// The kinds of message that the protocols of the groups do not have.
+pub(in crate::protocols) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
+    &["Heartbeats", "HeartbeatResponses", "GetMap", "Map", "Write", "WrongGroup"],
+    &["Export", "Import", "Freeze", "Activate", "Release", "Unfreeze", "Discard"],
+    &["Exported", "Imported", "Frozen", "Activated", "Ended", "Outdated"],
+];
+
+/// `T` is a message of the map's protocol or of the groups' protocol.
+#[derive(Clone, Hash, Debug)]
+pub(super) enum Message<T> {
+    Group(GroupMessage<T>),
+    /// The heartbeats of all groups that the sender leads and the receiver hosts.
+    Heartbeats(Arc<[GroupMessage<T>]>),
+    HeartbeatResponses(Arc<[GroupMessage<T>]>),
+    /// A front end or the controller sends a request to a server.
+    Request {
+        client: ClientId,
+        id: RequestId,
+        request: Request,
+    },
+    Response {
+        client: ClientId,
+        id: RequestId,
+        response: Response,
+    },
+}
+
+/// A message from the member `from` to another member of the same group.
+#[derive(Clone, Hash)]
+pub(super) struct GroupMessage<T> {
+    pub(super) from: u32,
+    pub(super) to: ReplicaId,
+    pub(super) message: T,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Request {
+    /// The receiver is a router.
+    Route(SessionOperation),
+    /// The receiver is a replica of the group.
+    Serve {
+        replica: ReplicaId,
+        operation: SessionOperation,
+    },
+    /// A step of a move.
+    Step {
+        replica: ReplicaId,
+        command: StoreCommand,
+    },
+    GetMap,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Response {
+    /// The response to [`Request::Route`].
+    Routed(Reply),
+    Answer(StoreAnswer),
+    /// `leader` is a member of the same group.
+    NotLeader {
+        leader: Option<u32>,
+    },
+    Map(MapVersion),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Timer<T> {
+    Replica(ReplicaId, T),
+    /// The server sends the heartbeats of all its groups.
+    Heartbeats,
+    /// The server has finished its work on the first request in its queue.
+    RequestDone,
+    /// The controller repeats a request, or ends the `cleanup_delay`.
+    Move(MoveId),
+}
+
+#[derive(Clone)]
+pub(super) enum Observation<M, G> {
+    /// An observation of the map's protocol or of the group's protocol.
+    Replica(ReplicaId, Either<M, G>),
+    Store(GroupId, StoreEvent),
+    /// A replica of the map has applied a change.
+    Map(MapVersion),
+    /// At its first start, a server reports each group that it hosts.
+    Hosts(GroupId),
+    /// The number of requests in the queue of a server, after a request has arrived.
+    Queued(usize),
+}
+
+/// The protocol of a group identifies the sender of a request by a [`ClientId`]. An `Origin` encodes in this id
+/// where the response must go, so servers keep no table of requests.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Origin {
+    pub(super) client: ClientId,
+    /// The front end or controller that sent the request.
+    pub(super) node: Option<NodeId>,
+}
+
+/// Scenarios have at most 10,000 clients.
+const CLIENT_BITS: u32 = 14;
+
+impl Origin {
+    /// The controller sends its requests with this client id.
+    pub(super) const CONTROLLER: ClientId = ClientId((1 << CLIENT_BITS) - 1);
+
+    pub(super) fn encode(self) -> ClientId {
+        assert!(self.client <= Origin::CONTROLLER, "a client id fits into {CLIENT_BITS} bits");
+        ClientId(self.node.map_or(0, |node| node.0 + 1) << CLIENT_BITS | self.client.0)
+    }
+
+    pub(super) fn decode(ClientId(id): ClientId) -> Self {
+        Origin {
+            client: ClientId(id & Origin::CONTROLLER.0),
+            node: (id >> CLIENT_BITS).checked_sub(1).map(NodeId),
+        }
+    }
+}
+
+/// The group and the two members.
+const ADDRESS_BYTES: u32 = 6;
+/// The client and the request id.
+const REQUEST_ID_BYTES: u32 = 12;
+
+impl<T: Payload> Payload for Message<T> {
+    fn size(&self) -> u32 {
+        let add = |bytes: u32, one: &GroupMessage<T>| {
+            bytes.saturating_add(one.message.size()).saturating_add(ADDRESS_BYTES)
+        };
+        match self {
+            Message::Group(one) => add(0, one),
+            Message::Heartbeats(all) | Message::HeartbeatResponses(all) => all.iter().fold(4, add),
+            Message::Request { request, .. } => request.size().saturating_add(REQUEST_ID_BYTES),
+            Message::Response { response, .. } => response.size().saturating_add(REQUEST_ID_BYTES),
+        }
+    }
+
+    fn kind(&self) -> &'static str {
+        match self {
+            Message::Group(one) => one.message.kind(),
+            Message::Heartbeats(_) => "Heartbeats",
+            Message::HeartbeatResponses(_) => "HeartbeatResponses",
+            Message::Request { request, .. } => request.kind(),
+            Message::Response { response, .. } => response.kind(),
+        }
+    }
+}
+
+impl Payload for Request {
+    fn size(&self) -> u32 {
+        match self {
+            Request::Route(_) => 45,
+            Request::Serve { .. } => 45 + ADDRESS_BYTES,
+            Request::Step { command, .. } => command.size().saturating_add(ADDRESS_BYTES),
+            Request::GetMap => 9,
+        }
+    }
+
+    fn kind(&self) -> &'static str {
+        match self {
+            Request::Route(operation) | Request::Serve { operation, .. } => {
+                if operation.is_read() {
+                    "Read"
+                } else {
+                    "Write"
+                }
+            }
+            Request::Step { command, .. } => command.kind(),
+            Request::GetMap => "GetMap",
+        }
+    }
+}
+
+impl Payload for Response {
+    fn size(&self) -> u32 {
+        match self {
+            Response::Routed(_) | Response::NotLeader { .. } => 17,
+            Response::Answer(answer) => answer.size().saturating_add(9),
+            Response::Map(map) => 17 + map.shards.len() as u32 * 8,
+        }
+    }
+
+    fn kind(&self) -> &'static str {
+        match self {
+            Response::Routed(Reply::Done(_)) => "Done",
+            Response::Routed(_) | Response::NotLeader { .. } => "NotLeader",
+            Response::Answer(answer) => answer.kind(),
+            Response::Map(_) => "Map",
+        }
+    }
+}
+
+/// Inside a group, node 1 is member 1 of the group. The text calls it `r1`, because `n1` is another node.
+fn format_for_group(value: &dyn Debug) -> String {
+    let text = format!("{value:?}");
+    let mut inner = text.as_str();
+    while let Some(rest) =
+        ["First(", "Second("].iter().find_map(|one| inner.strip_prefix(one)?.strip_suffix(')'))
+    {
+        inner = rest;
+    }
+    rename_nodes_in_text(inner, &|member| format!("r{member}"))
+}
+
+impl<T: Debug> Debug for GroupMessage<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let GroupMessage { from, to: ReplicaId { group, member }, message } = self;
+        write!(f, "{group:?}/r{from} to r{member}: {}", format_for_group(message))
+    }
+}
+
+/// The observations of a group begin with the name of the group, as in `g2: Committed { index: 7, term: 1 }`.
+impl<M: Debug, G: Debug> Debug for Observation<M, G> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Observation::Replica(replica, event) => {
+                write!(f, "{:?}: {}", replica.group, format_for_group(event))
+            }
+            Observation::Store(group, event) => write!(f, "{group:?}: {event:?}"),
+            Observation::Map(map) => write!(f, "map: Changed {{ {map:?} }}"),
+            Observation::Hosts(group) => write!(f, "{group:?}: Hosted"),
+            Observation::Queued(requests) => write!(f, "Queued {{ requests: {requests} }}"),
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! Checks the invariants of shards and servers, and runs the monitors of the map and of each group.
+
+use std::sync::Arc;
+
+use super::invariants::{COMPLETE_HANDOVER, MAP_CONSISTENCY, SINGLE_OWNER, ShardInvariants};
+use super::message::Observation;
+use super::node::NodeConfig;
+use super::{Config, GroupId, GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
+use crate::base::keys::CheckSpec;
+use crate::base::{NodeId, SimTime};
+use crate::monitor::{Monitor, ProtocolEvents, Violations};
+use crate::placement::Server;
+use crate::process::{Either, rename_nodes_in_text};
+
+const ZONE_SPREAD: CheckSpec = CheckSpec {
+    name: "zone-spread",
+    doc: "Two replicas of a group share a zone only if each other zone of that region with a server has a replica.",
+};
+
+const QUEUE_LIMIT: CheckSpec = CheckSpec {
+    name: "queue-limit",
+    doc: "No server has more than `sharded.max_queue` requests in its queue.",
+};
+
+/// `QUEUE_LIMIT` is last, because most scenarios do not use it.
+pub(in crate::protocols) const CHECKS: &[CheckSpec] =
+    &[SINGLE_OWNER, COMPLETE_HANDOVER, MAP_CONSISTENCY, ZONE_SPREAD, QUEUE_LIMIT];
+
+pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> {
+    config: Arc<Config>,
+    layout: Arc<Layout>,
+    map: M::Monitor,
+    groups: Vec<G::Monitor>,
+    shards: ShardInvariants,
+    /// The true locations of all servers, in the order of their ids.
+    servers: Vec<Server>,
+    /// The servers that have reported each group.
+    hosts: Vec<Vec<Server>>,
+    violations: Violations,
+}
+
+impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M, G> {
+    /// `all_checks` describes the checks of the groups.
+    pub(super) fn new(node: &NodeConfig, servers: Vec<Server>, all_checks: &[CheckSpec]) -> Self {
+        let NodeConfig { config, layout, initial_map } = node.clone();
+        let map =
+            M::create_monitor(&Config { replicas: config.count_map_replicas(), ..Config::clone(&config) });
+        let groups: Vec<G::Monitor> = layout.list_data_groups().map(|_| G::create_monitor(&config)).collect();
+        let own = &CHECKS[..CHECKS.len() - usize::from(config.max_queue.is_none())];
+        let is_used =
+            |check: &&CheckSpec| map.names().contains(&check.name) || groups[0].names().contains(&check.name);
+        let checks: Vec<CheckSpec> = own.iter().chain(all_checks.iter().filter(is_used)).copied().collect();
+        let (shards, hosts) = (ShardInvariants::new(&layout, initial_map), vec![Vec::new(); groups.len()]);
+        ShardedMonitor {
+            config,
+            layout,
+            map,
+            groups,
+            shards,
+            servers,
+            hosts,
+            violations: Violations::new(&checks),
+        }
+    }
+
+    fn check_zones(&mut self, group: GroupId, node: NodeId) -> Result<(), String> {
+        let hosts = &mut self.hosts[group.0 as usize];
+        hosts.push(self.servers[(node.0 - self.layout.front_ends) as usize]);
+        if hosts.len() < self.config.replicas as usize {
+            return Ok(());
+        }
+        let is_unused = |server: &&Server| hosts.iter().all(|host| host.zone != server.zone);
+        for (at, one) in hosts.iter().enumerate() {
+            if let Some(other) = hosts[..at].iter().find(|other| other.zone == one.zone)
+                && let Some(unused) =
+                    self.servers.iter().filter(|server| server.region == one.region).find(is_unused)
+            {
+                let [one, other, unused] = [one, other, unused].map(|server| NodeId(server.id));
+                return Err(format!(
+                    "{other} and {one} host {group:?} in one zone, but the zone of {unused} has no replica"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The text of a violation names the group, and the servers instead of the members.
+fn copy_violations<O>(monitor: &impl Monitor<O>, group: GroupId, layout: &Layout, all: &mut Violations) {
+    if !monitor.is_violated() {
+        return;
+    }
+    for violation in monitor.names().iter().filter_map(|name| monitor.violation(name)) {
+        let name_server = |member| layout.find_server(ReplicaId { group, member }).to_string();
+        let detail = format!("in {group:?}, {}", rename_nodes_in_text(&violation.detail, &name_server));
+        all.record_if_violated(violation.at, CheckSpec { name: violation.invariant, doc: "" }, Err(detail));
+    }
+}
+
+impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
+    Monitor<Observation<M::Observation, G::Observation>> for ShardedMonitor<M, G>
+{
+    fn observe(&mut self, at: SimTime, node: NodeId, event: &Observation<M::Observation, G::Observation>) {
+        match event {
+            Observation::Replica(id, Either::First(event)) => {
+                self.map.observe(at, NodeId(id.member), event);
+                copy_violations(&self.map, id.group, &self.layout, &mut self.violations);
+            }
+            Observation::Replica(id, Either::Second(event)) => {
+                let monitor = &mut self.groups[id.group.0 as usize];
+                monitor.observe(at, NodeId(id.member), event);
+                copy_violations(monitor, id.group, &self.layout, &mut self.violations);
+            }
+            Observation::Store(group, event) => {
+                self.shards.on_store_event(at, *group, event, &mut self.violations);
+            }
+            Observation::Map(map) => self.shards.on_map(at, map, &mut self.violations),
+            Observation::Hosts(group) => {
+                let result = self.check_zones(*group, node);
+                self.violations.record_if_violated(at, ZONE_SPREAD, result);
+            }
+            Observation::Queued(requests) => {
+                if let Some(max) = self.config.max_queue.filter(|max| *requests > *max as usize) {
+                    let detail =
+                        format!("{node} has {requests} requests in its queue, and `max_queue` is {max}");
+                    self.violations.record_if_violated(at, QUEUE_LIMIT, Err(detail));
+                }
+            }
+        }
+    }
+
+    fn on_crash(&mut self, at: SimTime, node: NodeId) {
+        let find_member = |group| self.layout.servers_of(group).iter().position(|server| *server == node);
+        if let Some(member) = find_member(GroupId::MAP) {
+            self.map.on_crash(at, NodeId(member as u32));
+        }
+        for (group, monitor) in self.layout.list_data_groups().zip(&mut self.groups) {
+            let Some(first) = find_member(group) else { continue };
+            let members =
+                (0..G::MEMBERS_PER_SERVER).map(|nth| NodeId(first as u32 + nth * self.config.replicas));
+            members.for_each(|member| monitor.on_crash(at, member));
+        }
+    }
+
+    fn violations(&self) -> &Violations {
+        &self.violations
+    }
+
+    fn convergence(&self, since: SimTime, _: &[NodeId]) -> Option<Result<(), String>> {
+        Some(self.shards.check_progress(since, self.config.cleanup_delay))
+    }
+
+    fn leader_terms(&self) -> u64 {
+        self.map.leader_terms() + self.groups.iter().map(Monitor::leader_terms).sum::<u64>()
+    }
+
+    fn leader_changes(&self) -> u64 {
+        self.map.leader_changes() + self.groups.iter().map(Monitor::leader_changes).sum::<u64>()
+    }
+
+    fn protocol_events(&self) -> ProtocolEvents {
+        let mut sum = self.map.protocol_events();
+        for counters in self.groups.iter().map(|monitor| monitor.protocol_events().list_counters()) {
+            sum.values_mut().into_iter().zip(counters).for_each(|(total, (_, count))| *total += count);
+        }
+        sum
+    }
+
+    fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
+        let map = &self.shards.map;
+        vec![
+            ("shards_moved", map.totals.moves),
+            ("keys_moved", map.totals.moved_keys),
+            ("moves_rolled_back", map.totals.rollbacks),
+            ("shards_split", map.totals.splits),
+            ("shards_merged", map.totals.merges),
+            ("shards_at_end", map.shards.len() as u64),
+        ]
+    }
+}

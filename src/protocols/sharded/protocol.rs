@@ -1,0 +1,149 @@
+//! Connects the sharded service to scenarios and the simulator.
+
+use std::sync::Arc;
+
+use super::admin::Admin;
+use super::client::{RoutedService, ShardedClient};
+use super::config::{self, GroupKind};
+use super::monitor::ShardedMonitor;
+use super::node::{NodeConfig, ShardedNode};
+use super::router::Router;
+use super::shard_map::MapVersion;
+use super::{Config, GroupProtocol, GroupProtocols, Layout, ReadMode, ShardStore};
+use crate::balancing::Balancer;
+use crate::base::keys::{CheckSpec, KeyProblem, Settings};
+use crate::base::{NodeId, Seed, SimTime};
+use crate::faults::ToleratedFaults;
+use crate::placement::Server;
+use crate::protocols::setting_problems::{check_election_timeout, check_run_duration};
+use crate::run::{Outcome, Protocol, Simulation, Watcher};
+use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::workload::{Ask, ServiceClient};
+
+const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
+
+/// `checks` are the checks of the service, of the groups and of every run.
+pub(in crate::protocols) const fn define_protocol<P: GroupProtocols>(
+    checks: &'static [CheckSpec],
+) -> Protocol {
+    let spec = ProtocolSpec {
+        name: "sharded",
+        doc: "A sharded key-value service: shards move, split and merge between replicated groups, and a Raft group stores the map.",
+        section: config::SECTION,
+        varies: config::VARIATIONS,
+        bugs: config::BUGS,
+        survives: TOLERATED_FAULTS,
+        validate: validate::<P>,
+        admin_commands: Admin::COMMANDS,
+        idle: Admin::find_command_problem,
+        promises: |settings| match Config::from_settings(settings, 1, &[]).reads {
+            ReadMode::Stale => LINEARIZABLE_WRITES,
+            ReadMode::Leader | ReadMode::Follower => LINEARIZABLE,
+        },
+        checks,
+        message_kinds: P::MESSAGE_KINDS,
+        // A late step can arrive during a later move, and a late write after its shard has moved.
+        stragglers: &["Unfreeze", "Release", "Freeze", "Import", "Activate", "Write"],
+    };
+    Protocol::from_spec(spec, run_service::<P>)
+}
+
+fn validate<P: GroupProtocols>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+    // Without a valid number of nodes, the validation assumes that there are enough servers.
+    let known = Config::from_settings(settings, u32::MAX, &[]);
+    let config =
+        Config::from_settings(settings, around.nodes.unwrap_or(known.front_ends + known.replicas), &[]);
+    let mut problems = config.problems();
+    if problems.is_empty() {
+        problems = config.find_keys_without_effect();
+    }
+    let checks_votes = config.servers > 1 && problems.is_empty();
+    if around.loses_all_messages() && config.servers > 1 {
+        problems
+            .push(KeyProblem::new("loss", "no leader can be elected: every message between nodes is lost"));
+    } else if checks_votes && let Some(trip) = around.min_round_trip(P::VOTE_BYTES) {
+        let vote = (trip.total(), trip.find_key_with_longest_delay());
+        let timeout = ("election_timeout_max", config.election_timeout_max);
+        problems.extend(check_election_timeout("leader", vote, timeout, 1));
+    }
+    problems.extend(around.check_recovery_time(config.election_timeout_max * 8 + config.move_timeout));
+    let timeout = ("election_timeout_min", config.election_timeout_min);
+    problems.extend(check_run_duration(settings, around.duration, timeout, "no leader can be elected"));
+    problems
+}
+
+fn run_service<P: GroupProtocols>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    match read_config(scenario, &scenario.protocol_settings).group {
+        GroupKind::Raft => run_cluster::<P, P::Raft>(scenario, seed, watcher),
+        GroupKind::MultiPaxos => run_cluster::<P, P::MultiPaxos>(scenario, seed, watcher),
+        GroupKind::PrimarySecondary => run_cluster::<P, P::PrimarySecondary>(scenario, seed, watcher),
+    }
+}
+
+fn read_config(scenario: &Scenario, settings: &Settings) -> Config {
+    Config::from_settings(settings, scenario.nodes, &scenario.bugs)
+}
+
+fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
+    scenario: &Scenario,
+    seed: Seed,
+    watcher: &mut dyn Watcher,
+) -> Outcome {
+    let config = Arc::new(read_config(scenario, &scenario.protocol_settings));
+    assert_eq!(config.problems(), [], "a validated scenario");
+    let servers = list_servers(scenario, &config);
+    let layout = Arc::new(Layout::new(&config, servers.clone(), scenario.clients.keys));
+    let node = NodeConfig { config: config.clone(), initial_map: MapVersion::from_layout(&layout), layout };
+    let recovery = scenario.find_longest_time(|settings| {
+        let config = read_config(scenario, settings);
+        let vote = scenario.estimate_vote_time(config.election_timeout_min - config.heartbeat_interval);
+        let hop = scenario.network.tail_latency();
+        // A frozen shard waits for a new controller, and then for the steps of a move or of its rollback.
+        let move_steps = config.move_timeout + scenario.estimate_slow_round_trip() * 20;
+        let elections = P::Map::estimate_recovery_time(&config, hop, vote)
+            + G::estimate_recovery_time(&config, hop, vote);
+        elections + move_steps
+    });
+    Simulation::<ShardedNode<P::Map, G>, _, _>::new(node.clone())
+        .with_node_settings(scenario, |own| NodeConfig {
+            config: Arc::new(read_config(scenario, own)),
+            ..node.clone()
+        })
+        .with_clients(create_clients(scenario, &node))
+        .with_monitor(ShardedMonitor::<P::Map, G>::new(&node, servers, P::CHECKS))
+        .with_admin_commands(Admin::parse)
+        .with_max_damaged_disks((config.replicas.min(config.count_map_replicas()) - 1) / 2)
+        .with_recovery_time(recovery)
+        .run(scenario, seed, watcher)
+}
+
+fn list_servers(scenario: &Scenario, config: &Config) -> Vec<Server> {
+    let create_server = |node: NodeId| {
+        let mut tables = scenario.node_settings.iter().filter(|own| own.since == SimTime::ZERO);
+        let own = tables.rfind(|own| own.nodes.is_empty() || own.nodes.contains(&node));
+        let weight =
+            own.map(|own| read_config(scenario, &own.merge_with(&scenario.protocol_settings)).weight);
+        Server::from_topology(node, scenario.network.topology.as_deref())
+            .with_weight(weight.unwrap_or(config.weight))
+    };
+    (config.front_ends..scenario.nodes).map(NodeId).map(create_server).collect()
+}
+
+/// With front ends, `clients.balance` chooses the front end. Without front ends, it chooses the replica.
+fn create_clients(
+    scenario: &Scenario,
+    NodeConfig { config, layout, initial_map }: &NodeConfig,
+) -> Vec<ShardedClient> {
+    let mut workload = scenario.clients.clone();
+    let mut balancing = config.create_balancing_settings();
+    if let Ask::Balanced(own) = &mut workload.ask {
+        *own = config.plant_balancing_bug(*own);
+        balancing = *own;
+    }
+    let balancer = (config.reads != ReadMode::Leader).then(|| Balancer::new(balancing));
+    let router = (config.front_ends == 0).then(|| Router::new(layout.clone(), initial_map.clone(), balancer));
+    // A client asks the nearest front end, not the nearest server.
+    let workload = workload.set_nearest_nodes(scenario.network.topology.as_deref(), config.front_ends.max(1));
+    let clients = ServiceClient::all(RoutedService, &workload, config.front_ends.max(1));
+    clients.into_iter().map(|client| ShardedClient { client, router: router.clone() }).collect()
+}

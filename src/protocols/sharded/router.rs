@@ -1,0 +1,217 @@
+//! Sends each operation to a replica of the group that serves its key.
+//!
+//! A router caches the map and the leader of each group, and both can be outdated. If a group refuses a key, the
+//! router fetches the map and tries again. A router has no timers: the retry of a client shows that a server has
+//! not responded.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::message::{Request, Response};
+use super::shard_map::MapVersion;
+use super::store::{SessionOperation, StoreAnswer};
+use super::{GroupId, Layout, ReplicaId};
+use crate::balancing::{BalancedRequest, Balancer};
+use crate::base::{ClientId, Draw, NodeId, SimTime};
+use crate::process::RequestId;
+use crate::workload::Reply;
+
+#[derive(Clone, Debug)]
+pub(super) struct Router {
+    layout: Arc<Layout>,
+    map: MapVersion,
+    /// By default, member 0 is assumed to lead.
+    leaders: BTreeMap<GroupId, u32>,
+    /// Without a balancer, reads go to the leader.
+    balancer: Option<Balancer>,
+    /// The latest unanswered operation of each client and [`RequestId::lane`].
+    pending: BTreeMap<(ClientId, u32), PendingOperation>,
+    /// The caller must send and remove these outputs after each call.
+    pub(super) outbox: Vec<RouterOutput>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum RouterOutput {
+    Send { server: NodeId, request: Request },
+    Reply(Reply),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct PendingOperation {
+    id: RequestId,
+    operation: SessionOperation,
+    /// The receiver of the latest request.
+    replica: ReplicaId,
+    state: RoutingState,
+    balanced: Option<BalancedRequest>,
+    redirects: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum RoutingState {
+    Sent,
+    FetchingMap,
+    /// The router has asked the client to retry later.
+    Returned,
+}
+
+/// Two replicas with outdated leaders can redirect to each other.
+const MAX_REDIRECTS: u32 = 3;
+
+impl Router {
+    pub(super) fn new(layout: Arc<Layout>, map: MapVersion, balancer: Option<Balancer>) -> Self {
+        Router {
+            layout,
+            map,
+            leaders: BTreeMap::new(),
+            balancer,
+            pending: BTreeMap::new(),
+            outbox: Vec::new(),
+        }
+    }
+
+    pub(super) fn on_operation(
+        &mut self,
+        (client, id): (ClientId, RequestId),
+        operation: SessionOperation,
+        now: SimTime,
+        draws: &mut impl Draw,
+    ) {
+        let lane = (client, id.lane());
+        if self.pending.get(&lane).is_some_and(|later| later.id > id) {
+            return;
+        }
+        let mut failed = None;
+        if let Some(mut earlier) = self.pending.remove(&lane) {
+            self.end_balanced_request(&mut earlier, now);
+            if earlier.state == RoutingState::Sent {
+                self.suspect_replica(earlier.replica);
+                // The whole group may have been switched off after its shards have moved.
+                self.request_map(draws);
+            }
+            failed = Some(earlier.replica).filter(|_| earlier.id == id);
+        }
+        let (replica, balanced) = self.choose_replica(operation, failed, now, draws);
+        let state = RoutingState::Sent;
+        let pending = PendingOperation { id, operation, replica, state, balanced, redirects: 0 };
+        self.send_operation(&pending);
+        self.pending.insert(lane, pending);
+    }
+
+    pub(super) fn on_response(
+        &mut self,
+        from: NodeId,
+        (client, id): (ClientId, RequestId),
+        response: &Response,
+        now: SimTime,
+        draws: &mut impl Draw,
+    ) {
+        if let Response::Map(map) = response
+            && map.version > self.map.version
+        {
+            self.map = map.clone();
+        }
+        let lane = (client, id.lane());
+        let Some(mut pending) = self.pending.get(&lane).copied().filter(|pending| pending.id == id) else {
+            return;
+        };
+        let is_awaited =
+            pending.state == RoutingState::Sent && from == self.layout.find_server(pending.replica);
+        match *response {
+            Response::Answer(StoreAnswer::Done(answer)) => {
+                self.end_balanced_request(&mut pending, now);
+                self.pending.remove(&lane);
+                return self.outbox.push(RouterOutput::Reply(Reply::Done(answer)));
+            }
+            Response::Answer(StoreAnswer::WrongGroup) if is_awaited => {
+                self.end_balanced_request(&mut pending, now);
+                pending.state = RoutingState::FetchingMap;
+                self.request_map(draws);
+            }
+            Response::NotLeader { leader } if is_awaited => {
+                self.end_balanced_request(&mut pending, now);
+                self.follow_redirect(&mut pending, leader);
+            }
+            Response::Map(_) if pending.state == RoutingState::FetchingMap => {
+                if self.map.find_shard(pending.operation.operation.key()).group == pending.replica.group {
+                    // The shard is frozen or not yet active, or the replica of the map lags.
+                    self.ask_for_retry(&mut pending);
+                } else {
+                    (pending.replica, pending.balanced) =
+                        self.choose_replica(pending.operation, None, now, draws);
+                    pending.state = RoutingState::Sent;
+                    self.send_operation(&pending);
+                }
+            }
+            _ => {}
+        }
+        self.pending.insert(lane, pending);
+    }
+
+    /// `failed` is the receiver of the previous attempt.
+    fn choose_replica(
+        &mut self,
+        operation: SessionOperation,
+        failed: Option<ReplicaId>,
+        now: SimTime,
+        draws: &mut impl Draw,
+    ) -> (ReplicaId, Option<BalancedRequest>) {
+        let key = operation.operation.key();
+        let group = self.map.find_shard(key).group;
+        let Some(balancer) = self.balancer.as_mut().filter(|_| operation.is_read()) else {
+            return (ReplicaId { group, member: self.leaders.get(&group).copied().unwrap_or(0) }, None);
+        };
+        let servers = self.layout.servers_of(group);
+        // Retries try each replica in turn, because a policy such as `hash` would choose the same one again.
+        let next =
+            failed.filter(|failed| failed.group == group).map(|failed| self.layout.find_next_replica(failed));
+        let candidates = next.map_or(servers, |next| std::slice::from_ref(&servers[next.member as usize]));
+        let request = balancer.start_request(candidates, u64::from(key), now, draws);
+        let member = servers.iter().take_while(|server| **server != request.server).count() as u32;
+        (ReplicaId { group, member }, Some(request))
+    }
+
+    fn follow_redirect(&mut self, pending: &mut PendingOperation, leader: Option<u32>) {
+        match leader.filter(|member| *member != pending.replica.member && pending.redirects < MAX_REDIRECTS) {
+            Some(member) => {
+                self.leaders.insert(pending.replica.group, member);
+                (pending.replica.member, pending.redirects) = (member, pending.redirects + 1);
+                self.send_operation(pending);
+            }
+            None => {
+                self.suspect_replica(pending.replica);
+                self.ask_for_retry(pending);
+            }
+        }
+    }
+
+    fn suspect_replica(&mut self, replica: ReplicaId) {
+        let leader = self.leaders.entry(replica.group).or_insert(0);
+        if *leader == replica.member {
+            *leader = self.layout.find_next_replica(replica).member;
+        }
+    }
+
+    fn send_operation(&mut self, PendingOperation { replica, operation, .. }: &PendingOperation) {
+        let request = Request::Serve { replica: *replica, operation: *operation };
+        self.outbox.push(RouterOutput::Send { server: self.layout.find_server(*replica), request });
+    }
+
+    fn ask_for_retry(&mut self, pending: &mut PendingOperation) {
+        pending.state = RoutingState::Returned;
+        self.outbox.push(RouterOutput::Reply(Reply::Elsewhere(None)));
+    }
+
+    /// Any replica of the map answers from its own state. An old map only causes another retry.
+    fn request_map(&mut self, draws: &mut impl Draw) {
+        let servers = self.layout.servers_of(GroupId::MAP);
+        let server = servers[draws.below(servers.len() as u64) as usize];
+        self.outbox.push(RouterOutput::Send { server, request: Request::GetMap });
+    }
+
+    fn end_balanced_request(&mut self, pending: &mut PendingOperation, now: SimTime) {
+        if let (Some(balancer), Some(request)) = (&mut self.balancer, pending.balanced.take()) {
+            balancer.end_request(request, now);
+        }
+    }
+}
