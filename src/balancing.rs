@@ -169,7 +169,7 @@ impl ServerMetrics {
         if settings.policy != BalancingPolicy::PeakEwma {
             return u64::from(self.outstanding);
         }
-        // As in Finagle, each look counts as a latency of 0, so that a server without requests is tried again.
+        // As in Finagle, each load calculation counts as a latency of 0, so that a server without requests is tried again.
         self.add_latency(SimDuration::ZERO, now, settings.decay);
         let is_unknown = self.latency_ns == 0.0 && self.outstanding > 0;
         let latency = if is_unknown { UNKNOWN_LATENCY_NS } else { self.latency_ns };

@@ -79,6 +79,43 @@ fn move_to_an_unavailable_group_is_rolled_back() {
 }
 
 #[test]
+fn endless_rollbacks_violate_convergence() {
+    // A step is usually slower than `move_timeout`, although the fastest messages would be in time.
+    let text = r#"
+        protocol = "sharded"
+        nodes = 3
+        duration = "60s"
+        network.latency = { uniform = ["30ms", "70ms"] }
+        sharded = { move_timeout = "150ms", election_timeout_max = "600ms" }
+        liveness = { after = "5s", within = "20s" }
+        faults = [{ kind = "admin", command = "remove-group 1", target = "leader", at = "4s" }]"#;
+    let outcome = registry::run(&shipped::read_as("sharded/test", text, &[])[0].scenario, Seed(0), &mut ());
+    assert!(
+        outcome.violation().unwrap().detail.as_ref().unwrap().contains("was rolled back"),
+        "{:?}",
+        outcome.checks
+    );
+}
+
+#[test]
+fn replicas_in_one_region_are_a_violation() {
+    let set = ["topology.nodes=[\"eu/a\", \"us/a\", \"ap/a\"]".to_owned()];
+    let routes = "[[topology.route]]\nbetween = ['eu', 'us']\nlatency = '2ms'\n[[topology.route]]\nbetween = ['us', 'ap']\nlatency = '2ms'";
+    let text = format!("extends = 'ignores-zones.toml'\n{routes}");
+    let outcome =
+        registry::run(&shipped::read_as("bugs/sharded/test", &text, &set)[0].scenario, Seed(0), &mut ());
+    assert!(outcome.violation().unwrap().detail.as_ref().unwrap().contains("in one region"));
+}
+
+#[test]
+fn spare_servers_host_only_spare_groups() {
+    let crash = "faults=[{ kind = \"crash\", target = [6, 7, 8], at = \"1ms\" }, { kind = \"admin\", command = \"move 2000 1\", target = \"leader\", at = \"1s\" }]";
+    let outcome = run_valid(&read_scenarios("sharded/add-group", &[crash, "duration=\"3s\""])[0], 0);
+    assert!(outcome.operations.ok > 1_000, "{:?}", outcome.operations);
+    assert_eq!(count(&outcome, "commands_ignored"), 1, "the keys end at 1999");
+}
+
+#[test]
 fn shared_heartbeats_depend_on_servers_instead_of_groups() {
     let [shared, separate] = [0, 1].map(|contestant| {
         let [early, late] = ["duration=\"1200ms\"", "duration=\"1700ms\""].map(|duration| {
@@ -171,13 +208,13 @@ fn clients_of_other_protocols_avoid_a_slow_node() {
         duration = "5s"
         raft.reads = "stale"
         clients = { count = 2, reads = 50, writes = 1, cas = 0 }
-        faults = [{ kind = "slow_link", to = [4], by = "40ms", at = "1ms" }]"#;
+        faults = [{ kind = "slow_node", target = 4, service_time = "15ms", at = "500ms", for = "5s" }]"#;
     let [round_robin, peak_ewma] = ["round-robin", "peak-ewma"].map(|policy| {
         let scenario =
             &shipped::read_as("raft/test", text, &[format!("clients.balance=\"{policy}\"")])[0].scenario;
         summarize_latencies(&run_valid(scenario, 0)).p90.unwrap()
     });
-    assert!(round_robin > 40.0 && peak_ewma < 10.0, "{round_robin} ms and {peak_ewma} ms");
+    assert!(round_robin > 15.0 && peak_ewma < 10.0, "{round_robin} ms and {peak_ewma} ms");
 }
 
 #[test]
@@ -204,6 +241,10 @@ fn impossible_settings_are_explained() {
             "faults = [{ kind = 'crash', target = 'role:front-end', at = '1s' }]".to_owned(),
             "set `sharded.front-end`",
         ),
+        ("nodes = 3\nsharded.front-end = 3".to_owned(), "leave no node for the role `server`"),
+        ("sharded.max_queue = 5".to_owned(), "only if `request_time` is set"),
+        ("sharded = { spare_groups = 1, spare_servers = 1 }".to_owned(), "1 spare servers cannot host 3"),
+        ("network.latency = '40ms'\nsharded.move_timeout = '150ms'".to_owned(), "no shard can move"),
         (admin("move 0 3"), "there is no group 3"),
         (admin("split x"), "expected a whole number"),
         (admin("add-group"), "no group is spare"),

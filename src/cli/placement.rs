@@ -40,7 +40,7 @@ pub(super) struct PlacementArguments {
     /// Place N keys [default: 1000 for each server]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=1_000_000_000))]
     keys: Option<u64>,
-    /// Average N trials with different hash functions [default: 1000 / servers, at least 1]
+    /// Average N trials with different hash functions [default: 300 / servers, at least 1]
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1_000_000))]
     trials: Option<u32>,
     /// Print one JSON object for each row
@@ -63,10 +63,10 @@ struct Row {
     trials: u32,
     join: f64,
     expected_join: Option<f64>,
-    least_join: f64,
+    needed_join: f64,
     leave: f64,
     expected_leave: Option<f64>,
-    least_leave: f64,
+    needed_leave: f64,
     deviation: f64,
     expected_deviation: Option<f64>,
     max_load: f64,
@@ -74,7 +74,7 @@ struct Row {
 
 const HEADING: &str = concat!(
     "                                 % moved at a join         % moved at a leave      % deviation   highest\n",
-    "servers  method              measured formula   least   measured formula   least   measured formula  load",
+    "servers  method              measured formula  needed   measured formula  needed   measured formula  load",
 );
 
 fn parse_method(name: impl AsRef<str>) -> std::result::Result<PlacementMethod, &'static str> {
@@ -110,7 +110,7 @@ impl PlacementArguments {
                 PlacementSettings::new(method, self.keys.unwrap_or(1_000 * u64::from(servers)));
             settings.virtual_nodes = self.virtual_nodes;
             let (zones, weights) = (self.zones, self.weights.clone());
-            let trials = self.trials.unwrap_or((1_000 / servers).max(1));
+            let trials = self.trials.unwrap_or((300 / servers).max(1));
             experiments.push(PlacementExperiment { settings, servers, replicas, zones, weights, trials });
         }
         Ok(experiments)
@@ -148,10 +148,10 @@ fn measure_row(experiment: &PlacementExperiment) -> Row {
         trials: experiment.trials,
         join: found.join.measured,
         expected_join: found.join.expected,
-        least_join: found.join.least,
+        needed_join: found.join.needed,
         leave: found.leave.measured,
         expected_leave: found.leave.expected,
-        least_leave: found.leave.least,
+        needed_leave: found.leave.needed,
         deviation: found.deviation,
         expected_deviation: found.expected_deviation,
         max_load: found.max_load,
@@ -167,8 +167,8 @@ fn format_row(row: &Row) -> String {
         };
         shares.iter().map(|share| format!("{:>8}", format(share))).collect()
     };
-    let join = format_shares(&[Some(row.join), row.expected_join, Some(row.least_join)]);
-    let leave = format_shares(&[Some(row.leave), row.expected_leave, Some(row.least_leave)]);
+    let join = format_shares(&[Some(row.join), row.expected_join, Some(row.needed_join)]);
+    let leave = format_shares(&[Some(row.leave), row.expected_leave, Some(row.needed_leave)]);
     let deviation = format_shares(&[Some(row.deviation), row.expected_deviation]);
     format!("{:>7}  {:<20}{join}   {leave}   {deviation}{:>6.2}", row.servers, row.method, row.max_load)
 }

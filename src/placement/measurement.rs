@@ -38,8 +38,8 @@ pub struct MeasuredShare {
     pub measured: f64,
     /// The closed form of the method, for one replica and equal weights.
     pub expected: Option<f64>,
-    /// The least share with which every server gets its fair share of keys.
-    pub least: f64,
+    /// The share that must move so that every server has its fair share of keys.
+    pub needed: f64,
 }
 
 impl PlacementExperiment {
@@ -60,7 +60,7 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
     let joining = experiment.create_server(count);
     let total_weight: f64 = servers.iter().map(|server| f64::from(server.weight)).sum();
     let stored = settings.keys as f64 * f64::from(replicas);
-    let (mut moved, mut least_leave, mut variance, mut max_load) = ([0.0; 2], 0.0, 0.0, 0.0);
+    let (mut moved, mut needed_leave, mut variance, mut max_load) = ([0.0; 2], 0.0, 0.0, 0.0);
     for trial in 0..trials {
         let salt = hash_pair(settings.salt, u64::from(trial));
         let before = Placement::new(PlacementSettings { salt, ..settings }, servers.clone());
@@ -73,21 +73,21 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
         let loads: Vec<f64> = servers.iter().zip(keys_by_server).map(load).collect();
         variance += loads.iter().map(|load| (load - 1.0) * (load - 1.0)).sum::<f64>() / f64::from(count);
         max_load += loads.iter().copied().fold(0.0, f64::max);
-        least_leave += f64::from(leaving.weight) / total_weight;
+        needed_leave += f64::from(leaving.weight) / total_weight;
         moved = [0, 1].map(|change| moved[change] + copied[change] as f64 / stored);
     }
     let mean = |sum: f64| sum / f64::from(trials);
     let has_closed_form = replicas == 1 && experiment.weights.iter().all(|one| *one == joining.weight);
     let expected = has_closed_form.then(|| calculate_closed_forms(settings, count, joining.weight));
-    let least_join = f64::from(joining.weight) / (total_weight + f64::from(joining.weight));
-    let share = |change: usize, least| MeasuredShare {
+    let needed_join = f64::from(joining.weight) / (total_weight + f64::from(joining.weight));
+    let share = |change: usize, needed| MeasuredShare {
         measured: mean(moved[change]),
         expected: expected.map(|expected| expected[change]),
-        least,
+        needed,
     };
     PlacementMeasurement {
-        join: share(0, least_join),
-        leave: share(1, mean(least_leave)),
+        join: share(0, needed_join),
+        leave: share(1, mean(needed_leave)),
         deviation: libm::sqrt(mean(variance)),
         expected_deviation: expected.map(|expected| expected[2]),
         max_load: mean(max_load),

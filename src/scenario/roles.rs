@@ -45,6 +45,11 @@ impl Decoder<'_> {
             self.add_error(top.values["protocol"].clone(), "too many nodes", label);
         } else if !top.keys.contains_key("nodes") {
             top.settings.set_default_value("nodes", SettingValue::Count(total));
+        } else if takes_rest && nodes > 0 && nodes < total {
+            let last = roles().find(|key| find_count(key).is_none()).map_or("", |key| key.name);
+            let label =
+                format!("expected at least {total}: the other roles leave no node for the role `{last}`");
+            self.add_error(top.value_span("nodes"), "conflicting value for `nodes`", label);
         } else if top.settings.count("nodes").is_some_and(|written| written != total) {
             let names = self.roles.iter().map(|(name, _)| format!("`{}.{name}`", protocol.section.name));
             let label = format!("expected {total}, the sum of {}", names.collect::<Vec<_>>().join(" + "));

@@ -1,8 +1,11 @@
 //! The scenario keys of the sharded service, their validation, the critical moments and the planted bugs.
 
+use super::GroupId;
 use crate::balancing::{BalancingPolicy, BalancingSettings};
 use crate::base::keys::VariedValue::{Count, Flag, With, Word};
-use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, choices, settings};
+use crate::base::keys::{
+    Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, choices, format_exact_duration, settings,
+};
 use crate::base::{Latency, SimDuration};
 use crate::concat_slices;
 use crate::placement::PlacementMethod;
@@ -53,11 +56,14 @@ settings! {
         /// Number of groups that store no shards until the admin command `add-group` adds them. The last
         /// groups are the spare groups. The value must be the same on all nodes.
         pub(super) spare_groups: u32 = 0, KeyKind::count(0..=9_999, "groups");
+        /// Number of servers that host only the spare groups, so that `add-group` adds these servers to the
+        /// service. The last servers are the spare servers. With 0, all groups share all servers.
+        pub(super) spare_servers: u32 = 0, KeyKind::count(0..=999, "nodes");
         /// Initial number of shards, by default one for each group that is not spare. If there are more shards
         /// than keys, the last shards stay empty. The value must be the same on all nodes.
         pub(super) shards: u32 = groups.saturating_sub(spare_groups).max(1), KeyKind::count(1..=20_000, "shards");
         /// Number of servers that host each group. The default is 3, or the number of servers if that is lower.
-        pub(in crate::protocols) replicas: u32 = servers.min(3), KeyKind::count(1..=21, "replicas");
+        pub(in crate::protocols) replicas: u32 = servers.saturating_sub(spare_servers).clamp(1, 3), KeyKind::count(1..=21, "replicas");
         /// How shards are assigned to groups, and groups to servers. With `[topology]`, the replicas of a group
         /// are in different regions, zones and racks if possible. The value must be the same on all nodes.
         pub(super) placement: PlacementMethod = "ranges";
@@ -153,28 +159,65 @@ impl Config {
     }
 
     pub(super) fn count_map_replicas(&self) -> u32 {
-        self.servers.min(3)
+        (self.servers - self.spare_servers).min(3)
+    }
+
+    /// Returns the servers that may host `group`. `all` is sorted by id.
+    pub(super) fn select_servers<'a, T>(&self, group: GroupId, all: &'a [T]) -> &'a [T] {
+        let (regular, spare) = all.split_at(all.len() - self.spare_servers as usize);
+        let is_spare = (self.groups - self.spare_groups..self.groups).contains(&group.0);
+        if is_spare && !spare.is_empty() { spare } else { regular }
     }
 
     pub(super) fn problems(&self) -> Vec<KeyProblem> {
-        let Config { servers, replicas, groups, spare_groups, .. } = *self;
+        let Config { replicas, groups, spare_groups, spare_servers, .. } = *self;
+        let servers = self.servers.saturating_sub(spare_servers);
         let problem = |is_wrong: bool, key, other, message: String| {
             is_wrong.then(|| KeyProblem::new(key, message).conflicting_with(other))
         };
-        let too_few_servers = format!("{servers} servers cannot host {replicas} replicas of a group");
+        let too_few_spare =
+            format!("{spare_servers} spare servers cannot host {replicas} replicas of a group");
+        let no_spare_group = "spare servers need a spare group: set `spare_groups`".to_owned();
+        let no_queue = "requests wait in a queue only if `request_time` is set".to_owned();
+        let regular = if spare_servers > 0 { " that are not spare" } else { "" };
+        let too_few_servers =
+            format!("{servers} servers{regular} cannot host {replicas} replicas of a group");
         let all_spare = format!("all {groups} groups would be spare, but one group must store the shards");
         let needs_raft = self.reads == ReadMode::Follower && self.group != GroupKind::Raft;
         let no_follower_reads = format!("{} has no linearizable reads from followers", self.group);
         let min = ("election_timeout_min", self.election_timeout_min);
         let problems = [
-            setting_problems::check_node_count(self.front_ends + servers, MAX_NODES),
+            setting_problems::check_node_count(self.front_ends + self.servers, MAX_NODES),
             problem(replicas > servers, "replicas", "nodes", too_few_servers),
             problem(spare_groups >= groups, "spare_groups", "groups", all_spare),
+            problem((1..replicas).contains(&spare_servers), "spare_servers", "replicas", too_few_spare),
+            problem(spare_servers > 0 && spare_groups == 0, "spare_servers", "spare_groups", no_spare_group),
+            problem(
+                self.max_queue.is_some() && self.request_time.is_zero(),
+                "max_queue",
+                "request_time",
+                no_queue,
+            ),
             problem(needs_raft, "reads", "group", no_follower_reads),
             KeyProblem::check_min_duration(("election_timeout_max", self.election_timeout_max), min),
             setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "followers"),
         ];
         problems.into_iter().flatten().collect()
+    }
+
+    /// A step of a move needs a round trip to the leader of a group, and another one inside the group.
+    pub(super) fn check_move_timeout(
+        &self,
+        (round_trip, slowest_key): (SimDuration, &'static str),
+    ) -> Option<KeyProblem> {
+        let (step, retry) = (round_trip * 2, self.election_timeout_min);
+        // The controller checks the timeout when it repeats a request.
+        let timeout = retry * self.move_timeout.as_ns().div_ceil(retry.as_ns());
+        let [needed, limit] = [step, timeout].map(format_exact_duration);
+        let message =
+            format!("no shard can move: a step takes about {needed}, and the controller waits {limit}");
+        (self.groups > 1 && step >= timeout)
+            .then(|| KeyProblem::new("move_timeout", message).conflicting_with(slowest_key))
     }
 
     /// A scenario may state the default of such a key.

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::shard_map::{MapVersion, MoveId, Shard};
+use super::shard_map::{MapVersion, MoveId, MovePhase, Shard};
 use super::store::{RangeState, StoreEvent};
 use super::{GroupId, KeyRange, Layout};
 use crate::base::keys::CheckSpec;
@@ -40,7 +40,12 @@ pub(super) struct ShardInvariants {
     pub(super) map: MapVersion,
     /// The time of the latest step of each unfinished move.
     progress: BTreeMap<MoveId, SimTime>,
+    /// The times of the rollbacks of each shard that still has a destination, by the first key of the shard.
+    rollbacks: BTreeMap<u32, Vec<SimTime>>,
 }
+
+/// Without faults, slow messages can cause a rollback, but not this many in a row.
+const MAX_ROLLBACKS: usize = 5;
 
 impl ShardInvariants {
     pub(super) fn new(layout: &Layout, map: MapVersion) -> Self {
@@ -48,7 +53,7 @@ impl ShardInvariants {
         layout.shards.iter().for_each(|(range, group)| groups[group.0 as usize].1.push(*range));
         let owners = layout.shards.iter().map(|(range, group)| (range.start, (range.end, *group))).collect();
         let (keys, rows, progress) = (layout.count_keys(), BTreeMap::new(), BTreeMap::new());
-        ShardInvariants { keys, groups, owners, rows, map, progress }
+        ShardInvariants { keys, groups, owners, rows, map, progress, rollbacks: BTreeMap::new() }
     }
 
     pub(super) fn on_store_event(
@@ -102,10 +107,31 @@ impl ShardInvariants {
             Some((id, self.progress.get(&id).copied().filter(|_| !is_changed(&shard)).unwrap_or(at)))
         };
         self.progress = map.shards.iter().filter_map(find_progress).collect();
+        self.rollbacks.retain(|start, _| map.find_shard(*start).destination.is_some());
+        for shard in map.shards.iter().filter(is_changed).filter(|shard| shard.destination.is_some()) {
+            let phase_of = |shard: &Shard| shard.moving.map(|moving| (moving.id, moving.phase));
+            match phase_of(shard).filter(|new| Some(*new) != phase_of(previous.find_shard(shard.range.start)))
+            {
+                Some((_, MovePhase::Aborted)) => {
+                    self.rollbacks.entry(shard.range.start).or_default().push(at)
+                }
+                Some((_, MovePhase::Committed)) => drop(self.rollbacks.remove(&shard.range.start)),
+                _ => {}
+            }
+        }
     }
 
     /// A move is stuck if its next step was due before `since`. `pause` is the longest pause between two steps.
     pub(super) fn check_progress(&self, since: SimTime, pause: SimDuration) -> Result<(), String> {
+        for (start, times) in &self.rollbacks {
+            let (count, range) =
+                (times.iter().filter(|at| **at >= since).count(), self.map.find_shard(*start).range);
+            if count >= MAX_ROLLBACKS {
+                let problem =
+                    format!("the move of the keys {range:?} was rolled back {count} times since {since}");
+                return Err(format!("{problem}; `move_timeout` may be too short"));
+            }
+        }
         self.map.shards.iter().filter_map(|shard| Some((shard.range, shard.moving?))).try_for_each(
             |(range, moving)| {
                 let (id, latest) = (moving.id, self.progress[&moving.id]);

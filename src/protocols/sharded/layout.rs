@@ -73,10 +73,17 @@ impl Layout {
             settings.virtual_nodes = config.virtual_nodes;
             Placement::new(settings, servers)
         };
-        let of_map = choose_separate_servers(&servers, config.count_map_replicas() as usize);
-        let placement = create_placement(config.groups, servers);
-        let of_groups =
-            (0..config.groups).map(|id| placement.find_replicas(id.into(), config.replicas as usize));
+        let regular = config.select_servers(GroupId::MAP, &servers);
+        let of_map = choose_separate_servers(regular, config.count_map_replicas() as usize);
+        let first_spare = config.groups - if config.spare_servers > 0 { config.spare_groups } else { 0 };
+        let place_groups = |groups: Range<u32>| {
+            let (count, hosts) =
+                (groups.len() as u32, config.select_servers(GroupId(groups.start), &servers));
+            let placement = create_placement(count, hosts.to_vec());
+            (0..count).map(move |nth| placement.find_replicas(nth.into(), config.replicas as usize))
+        };
+        let parts = [0..first_spare, first_spare..config.groups];
+        let of_groups = parts.into_iter().filter(|groups| !groups.is_empty()).flat_map(place_groups);
         let servers = of_groups.chain([of_map]).map(|ids| ids.into_iter().map(NodeId).collect()).collect();
 
         let members = (0..config.groups - config.spare_groups).map(Server::new).collect();

@@ -3,6 +3,7 @@
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
+use super::admin::Admin;
 use super::shard_map::{MapVersion, MoveId};
 use super::store::{SessionOperation, StoreAnswer, StoreCommand, StoreEvent};
 use super::{GroupId, ReplicaId};
@@ -18,7 +19,7 @@ pub(in crate::protocols) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
 ];
 
 /// `T` is a message of the map's protocol or of the groups' protocol.
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Hash)]
 pub(super) enum Message<T> {
     Group(GroupMessage<T>),
     /// The heartbeats of all groups that the sender leads and the receiver hosts.
@@ -96,6 +97,8 @@ pub(super) enum Observation<M, G> {
     Hosts(GroupId),
     /// The number of requests in the queue of a server, after a request has arrived.
     Queued(usize),
+    /// The node does not lead the map, or the command is not possible now.
+    Ignored(Admin),
 }
 
 /// The protocol of a group identifies the sender of a request by a [`ClientId`]. An `Origin` encodes in this id
@@ -212,6 +215,22 @@ fn format_for_group(value: &dyn Debug) -> String {
     rename_nodes_in_text(inner, &|member| format!("r{member}"))
 }
 
+impl<T: Debug> Debug for Message<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (client, id, payload): (_, _, &dyn Debug) = match self {
+            Message::Group(message) => return message.fmt(f),
+            Message::Heartbeats(all) => return write!(f, "Heartbeats({all:?})"),
+            Message::HeartbeatResponses(all) => return write!(f, "HeartbeatResponses({all:?})"),
+            Message::Request { client, id, request } => (client, id, request),
+            Message::Response { client, id, response } => (client, id, response),
+        };
+        match *client {
+            Origin::CONTROLLER => write!(f, "{payload:?} for move {}", id.lane()),
+            client => write!(f, "{payload:?} for {client}, {id:?}"),
+        }
+    }
+}
+
 impl<T: Debug> Debug for GroupMessage<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let GroupMessage { from, to: ReplicaId { group, member }, message } = self;
@@ -229,6 +248,7 @@ impl<M: Debug, G: Debug> Debug for Observation<M, G> {
             Observation::Store(group, event) => write!(f, "{group:?}: {event:?}"),
             Observation::Map(map) => write!(f, "map: Changed {{ {map:?} }}"),
             Observation::Hosts(group) => write!(f, "{group:?}: Hosted"),
+            Observation::Ignored(command) => write!(f, "Ignored({command:?})"),
             Observation::Queued(requests) => write!(f, "Queued {{ requests: {requests} }}"),
         }
     }

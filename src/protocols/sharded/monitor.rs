@@ -14,7 +14,7 @@ use crate::process::{Either, rename_nodes_in_text};
 
 const ZONE_SPREAD: CheckSpec = CheckSpec {
     name: "zone-spread",
-    doc: "Two replicas of a group share a zone only if each other zone of that region with a server has a replica.",
+    doc: "No region has two replicas of a group while another region has none. The same holds for the zones of a region.",
 };
 
 const QUEUE_LIMIT: CheckSpec = CheckSpec {
@@ -26,6 +26,8 @@ const QUEUE_LIMIT: CheckSpec = CheckSpec {
 pub(in crate::protocols) const CHECKS: &[CheckSpec] =
     &[SINGLE_OWNER, COMPLETE_HANDOVER, MAP_CONSISTENCY, ZONE_SPREAD, QUEUE_LIMIT];
 
+type FindPlace = fn(&Server) -> u32;
+
 pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> {
     config: Arc<Config>,
     layout: Arc<Layout>,
@@ -36,6 +38,7 @@ pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<Sh
     servers: Vec<Server>,
     /// The servers that have reported each group.
     hosts: Vec<Vec<Server>>,
+    ignored_commands: u64,
     violations: Violations,
 }
 
@@ -50,7 +53,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
         let is_used =
             |check: &&CheckSpec| map.names().contains(&check.name) || groups[0].names().contains(&check.name);
         let checks: Vec<CheckSpec> = own.iter().chain(all_checks.iter().filter(is_used)).copied().collect();
-        let (shards, hosts) = (ShardInvariants::new(&layout, initial_map), vec![Vec::new(); groups.len()]);
+        let (shards, hosts) =
+            (ShardInvariants::new(&layout, initial_map), vec![Vec::new(); groups.len() + 1]);
         ShardedMonitor {
             config,
             layout,
@@ -59,26 +63,31 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             shards,
             servers,
             hosts,
+            ignored_commands: 0,
             violations: Violations::new(&checks),
         }
     }
 
     fn check_zones(&mut self, group: GroupId, node: NodeId) -> Result<(), String> {
-        let hosts = &mut self.hosts[group.0 as usize];
+        let hosts = &mut self.hosts[self.layout.find_position(group)];
         hosts.push(self.servers[(node.0 - self.layout.front_ends) as usize]);
-        if hosts.len() < self.config.replicas as usize {
+        if hosts.len() < self.layout.servers_of(group).len() {
             return Ok(());
         }
-        let is_unused = |server: &&Server| hosts.iter().all(|host| host.zone != server.zone);
-        for (at, one) in hosts.iter().enumerate() {
-            if let Some(other) = hosts[..at].iter().find(|other| other.zone == one.zone)
-                && let Some(unused) =
-                    self.servers.iter().filter(|server| server.region == one.region).find(is_unused)
+        let levels: [(&str, FindPlace); 2] = [("region", |one| one.region), ("zone", |one| one.zone)];
+        for ((level, place), (at, one)) in
+            levels.into_iter().flat_map(|level| hosts.iter().enumerate().map(move |host| (level, host)))
+        {
+            let is_unused = |server: &&Server| {
+                let is_near = level == "region" || server.region == one.region;
+                is_near && hosts.iter().all(|host| place(host) != place(server))
+            };
+            if let Some(other) = hosts[..at].iter().find(|other| place(other) == place(one))
+                && let Some(unused) = self.config.select_servers(group, &self.servers).iter().find(is_unused)
             {
                 let [one, other, unused] = [one, other, unused].map(|server| NodeId(server.id));
-                return Err(format!(
-                    "{other} and {one} host {group:?} in one zone, but the zone of {unused} has no replica"
-                ));
+                let shared = format!("{other} and {one} host {group:?} in one {level}");
+                return Err(format!("{shared}, but the {level} of {unused} has no replica"));
             }
         }
         Ok(())
@@ -119,6 +128,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
                 let result = self.check_zones(*group, node);
                 self.violations.record_if_violated(at, ZONE_SPREAD, result);
             }
+            Observation::Ignored(_) => self.ignored_commands += 1,
             Observation::Queued(requests) => {
                 if let Some(max) = self.config.max_queue.filter(|max| *requests > *max as usize) {
                     let detail =
@@ -175,6 +185,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
             ("shards_split", map.totals.splits),
             ("shards_merged", map.totals.merges),
             ("shards_at_end", map.shards.len() as u64),
+            ("commands_ignored", self.ignored_commands),
         ]
     }
 }

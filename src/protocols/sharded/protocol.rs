@@ -51,8 +51,11 @@ pub(in crate::protocols) const fn define_protocol<P: GroupProtocols>(
 fn validate<P: GroupProtocols>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     // Without a valid number of nodes, the validation assumes that there are enough servers.
     let known = Config::from_settings(settings, u32::MAX, &[]);
-    let config =
-        Config::from_settings(settings, around.nodes.unwrap_or(known.front_ends + known.replicas), &[]);
+    let config = Config::from_settings(
+        settings,
+        around.nodes.unwrap_or(known.front_ends + known.spare_servers + known.replicas),
+        &[],
+    );
     let mut problems = config.problems();
     if problems.is_empty() {
         problems = config.find_keys_without_effect();
@@ -64,7 +67,8 @@ fn validate<P: GroupProtocols>(settings: &Settings, around: &ValidationContext<'
     } else if checks_votes && let Some(trip) = around.min_round_trip(P::VOTE_BYTES) {
         let vote = (trip.total(), trip.find_key_with_longest_delay());
         let timeout = ("election_timeout_max", config.election_timeout_max);
-        problems.extend(check_election_timeout("leader", vote, timeout, 1));
+        let problem = check_election_timeout("leader", vote, timeout, 1);
+        problems.extend(problem.or_else(|| config.check_move_timeout(vote)));
     }
     problems.extend(around.check_recovery_time(config.election_timeout_max * 8 + config.move_timeout));
     let timeout = ("election_timeout_min", config.election_timeout_min);

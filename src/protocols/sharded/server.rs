@@ -53,6 +53,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     ) -> Option<Self> {
         let (node, has_monitors) = (ctx.id(), ctx.has_monitors());
         let find_member = |group| layout.servers_of(group).iter().position(|server| *server == node);
+        let groups = layout.list_data_groups().chain([GroupId::MAP]).filter(|_| boot.kind == BootKind::First);
+        groups
+            .filter(|group| find_member(*group).is_some())
+            .for_each(|group| ctx.observe(Observation::Hosts(group)));
         let mut host = MemberHost::new(layout.clone(), config.share_heartbeats);
         let map = find_member(GroupId::MAP).map(|member| {
             let id = ReplicaId { group: GroupId::MAP, member: member as u32 };
@@ -78,9 +82,6 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let own = G::create_config(config);
         for (group, first) in layout.list_data_groups().filter_map(|group| Some((group, find_member(group)?)))
         {
-            if boot.kind == BootKind::First {
-                ctx.observe(Observation::Hosts(group));
-            }
             for member in (0..G::MEMBERS_PER_SERVER).map(|nth| first as u32 + nth * config.replicas) {
                 let journal = JournalId(server.members.len() as u32 + 1);
                 let mut slot =
@@ -255,11 +256,13 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     pub(super) fn on_admin(&mut self, command: Admin, ctx: &mut ServerContext<M, G>) {
         let layout = self.host.layout.clone();
         let is_controller = self.controller.is_some();
-        let Some(map) = self.find_map().filter(|_| is_controller) else { return };
-        let command = command.choose_arguments(map, &layout, &mut ctx.random());
-        self.run_controller(ctx, |controller| {
-            controller.outbox.extend(command.map(ControllerOutput::Propose));
+        let possible = self.find_map().filter(|_| is_controller).and_then(|map| {
+            command
+                .choose_arguments(map, &layout, &mut ctx.random())
+                .filter(|command| map.can_execute(*command))
         });
+        let Some(possible) = possible else { return ctx.observe(Observation::Ignored(command)) };
+        self.run_controller(ctx, |controller| controller.outbox.push(ControllerOutput::Propose(possible)));
     }
 
     pub(super) fn on_durable(&mut self, write: Ticket, ctx: &mut ServerContext<M, G>) {

@@ -153,9 +153,15 @@ impl ShardMap {
         }
     }
 
+    pub(super) fn can_execute(&self, command: MapCommand) -> bool {
+        self.clone().execute(command).is_some()
+    }
+
     /// Returns `None` if the command changes nothing.
     fn execute(&mut self, command: MapCommand) -> Option<()> {
+        let keys = self.current.shards.last()?.range.end;
         match command {
+            MapCommand::Move { key, .. } | MapCommand::Merge { key } if key >= keys => None,
             MapCommand::Move { key, to } => self.start_move(self.current.find_position(key), to, false),
             MapCommand::Split { key } => self.split_shard(key),
             MapCommand::Merge { key } => {
