@@ -5,6 +5,7 @@
 //! The compiler warns if the constant `PROTOCOL` of a protocol is missing from [`PROTOCOLS`].
 
 pub mod abd;
+pub mod arangodb;
 pub mod kv_log;
 pub mod kv_service;
 mod member_commands;
@@ -14,6 +15,7 @@ pub mod paxos;
 mod planted_bugs;
 pub mod primary_secondary;
 pub mod raft;
+mod raft_agency;
 mod raft_supervisors;
 mod setting_problems;
 mod shard_groups;
@@ -39,6 +41,7 @@ pub const PROTOCOLS: &[Protocol] = &[
         &[CONVERGENCE],
         run::CHECKS
     ]),
+    arangodb::define_protocol::<raft::Raft<arangodb::AgencyStore>>(),
 ];
 
 /// Returns a duration of `count` milliseconds, which swarm testing can select for a scenario key.

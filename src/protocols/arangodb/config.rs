@@ -1,0 +1,344 @@
+//! The scenario keys of ArangoDB, their validation, and the planted bugs.
+
+use super::ids::{ServerId, ServerSet, ShardId};
+use crate::base::SimDuration;
+use crate::base::keys::VariedValue::{Count, Flag, With};
+use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Variation, choices, settings};
+use crate::concat_slices;
+use crate::faults::ToleratedFaults;
+use crate::protocols::moments::{
+    CAMPAIGNING, COMMITTED, DEPOSED, ELECTED, FIRST_COMMIT, STORED, TRUNCATED, VOTED,
+};
+use crate::protocols::ms;
+use crate::protocols::planted_bugs::planted_bugs;
+use crate::protocols::setting_problems::{check_heartbeat_interval, check_node_count};
+use crate::replication::NodeSet;
+
+pub(super) const SECTION: Section = Section {
+    name: "arangodb",
+    doc: "Settings of an ArangoDB cluster. The coordinators have the lowest node ids. The agents, the DB \
+          servers, the secondaries and the scheduler follow in this order.",
+    keys: concat_slices![Config::KEYS, &[Key::moments(MOMENTS)]],
+};
+
+const SERVERS: KeyKind = KeyKind::count(1..=63, "servers");
+const TIMER: KeyKind = KeyKind::Duration { min: SimDuration::from_ms(1), max: SimDuration::from_secs(3_600) };
+
+settings! {
+    /// The settings of a cluster.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub(crate) struct Config {
+        /// Number of coordinators, which receive the requests of clients.
+        pub(super) coordinators: u32 = 2, KeyKind::NodesOfRole;
+        /// Number of agents, which must be odd. The agents store the configuration and supervise the DB
+        /// servers.
+        pub(crate) agents: u32 = 3, KeyKind::NodesOfRole;
+        /// Number of DB servers, which store the shards.
+        pub(super) dbservers: u32 = 3, KeyKind::NodesOfRole;
+        /// Number of asynchronous secondaries: 0, or one for each DB server. Secondaries need a scheduler,
+        /// and replace the synchronous followers.
+        pub(super) secondaries: u32 = 0, KeyKind::NodesOfOptionalRole;
+        /// Number of schedulers, 0 or 1. A scheduler starts, restarts and upgrades the other nodes, and
+        /// fails over to secondaries. Without a scheduler, nodes start by themselves.
+        pub(super) schedulers: u32 = 0, KeyKind::NodesOfOptionalRole;
+        /// Number of DB servers that store shards at the start. The other DB servers are spares for the
+        /// command `scale-dbservers`. By default, there are no spares.
+        pub(super) active_dbservers: u32 = dbservers, SERVERS;
+        /// Number of coordinators that serve clients at the start. The other coordinators are spares, and
+        /// refuse requests. By default, there are no spares.
+        pub(super) active_coordinators: u32 = coordinators, SERVERS;
+        /// Number of shards of the collection. The shard of a key is the key modulo `shards`.
+        pub(super) shards: u32 = 3, KeyKind::count(1..=64, "shards");
+        /// Number of replicas of each shard, including the leader. The default is 2, or 1 in a cluster with
+        /// secondaries or with one DB server.
+        pub(super) replication_factor: u32 = if secondaries > 0 { 1 } else { active_dbservers.min(2) }, SERVERS;
+        /// Minimum number of in-sync replicas, including the leader. With fewer in-sync replicas, a shard
+        /// refuses writes. Random faults damage fewer disks than `write_concern`.
+        pub(super) write_concern: u32 = 1, SERVERS;
+        /// If true, a shard leader answers a read only after its in-sync followers have confirmed its
+        /// leadership. Documents are then linearizable. ArangoDB has no such setting: a deposed leader can
+        /// serve stale reads.
+        pub(super) fence_reads: bool = false;
+        /// If true, the command `restore` overwrites the collection with the last dump.
+        pub(super) allow_restore: bool = false;
+        /// Defaults of all timers. With `3.12`, the timers are those of ArangoDB 3.12. With `classic`, a
+        /// leader drops a follower after 3 s, and the Agency replaces a leader after 15 s. With `fast`, a
+        /// failover takes less than a second.
+        pub(super) timers: Timers = "3.12";
+        /// Time without a heartbeat after which a DB server is FAILED, and its shards get other leaders. The
+        /// default is 10 s (`3.12`), 15 s (`classic`) or 600 ms (`fast`).
+        pub(super) grace: SimDuration = timers.select_ms([10_000, 15_000, 600]), TIMER;
+        /// Time without a heartbeat after which a DB server is BAD, and cannot become a leader. The default
+        /// is 5 s or 300 ms (`fast`), but at most `grace`.
+        pub(super) ok_threshold: SimDuration = timers.select_ms([5_000, 5_000, 300]).min(grace), TIMER;
+        /// Interval between the heartbeats of a server. The default is 1 s or 100 ms (`fast`).
+        pub(super) heartbeat_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
+        /// Interval at which the Agency leader and the scheduler check the servers. The default is 1 s or
+        /// 100 ms (`fast`).
+        pub(super) supervision_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
+        /// Maximum time for which a new Agency leader waits for a heartbeat of every DB server before it
+        /// supervises. The default is 55 s or 800 ms (`fast`).
+        pub(super) first_grace: SimDuration = timers.select_ms([55_000, 55_000, 800]), TIMER;
+        /// Time after which a shard leader drops a follower that does not respond. The leader also drops a
+        /// FAILED follower. The default is 15 min (`3.12`), 3 s (`classic`) or 500 ms (`fast`).
+        pub(super) follower_timeout: SimDuration = timers.select_ms([900_000, 3_000, 500]), TIMER;
+        /// Minimum election timeout of the agents. The default is 1 s or 200 ms (`fast`).
+        pub(crate) election_timeout_min: SimDuration = timers.select_ms([1_000, 1_000, 200]), TIMER;
+        /// Maximum election timeout of the agents. The default is five times `election_timeout_min`, or
+        /// twice with `fast`.
+        pub(crate) election_timeout_max: SimDuration =
+            election_timeout_min * if timers == Timers::Fast { 2 } else { 5 }, TIMER;
+        /// Interval at which a secondary polls its primary. The default is 1 s or 100 ms (`fast`).
+        pub(super) poll_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
+        /// Time without a status report after which the scheduler replaces a primary or a coordinator. The
+        /// default is 60 s or 1 s (`fast`).
+        pub(super) task_timeout: SimDuration = timers.select_ms([60_000, 60_000, 1_000]), TIMER;
+        /// Time without a response from the Agency after which a primary that has a secondary refuses
+        /// writes. The default is 120 s or 2 s (`fast`).
+        pub(super) isolation_limit: SimDuration = timers.select_ms([120_000, 120_000, 2_000]), TIMER;
+        /// The enabled planted bugs.
+        pub(super) bugs: ArangoDbBugs => ArangoDbBugs::from_names(bugs);
+    }
+    pub(super) fn from_settings(settings: &Settings, bugs: &[String]) -> Self;
+}
+
+choices! {
+    /// A set of defaults for the timers.
+    pub(crate) enum Timers {
+        /// The defaults of ArangoDB 3.12.
+        Version312 = "3.12",
+        /// The 3 s and 15 s of earlier versions.
+        Classic = "classic",
+        /// Short timers, so that a short run contains many failovers.
+        Fast = "fast",
+    }
+}
+
+impl Timers {
+    fn select_ms(self, milliseconds: [u64; 3]) -> SimDuration {
+        SimDuration::from_ms(milliseconds[self as usize])
+    }
+}
+
+/// The scheduler starts the roles in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub(super) enum Role {
+    Scheduler,
+    Agent,
+    DbServer,
+    Secondary,
+    Coordinator,
+}
+
+impl Config {
+    /// Lists the roles in the order of their node ids.
+    fn list_role_sizes(&self) -> [(Role, u32); 5] {
+        [
+            (Role::Coordinator, self.coordinators),
+            (Role::Agent, self.agents),
+            (Role::DbServer, self.dbservers),
+            (Role::Secondary, self.secondaries),
+            (Role::Scheduler, self.schedulers),
+        ]
+    }
+
+    pub(super) fn nodes(&self) -> u32 {
+        self.list_role_sizes().iter().map(|(_, size)| size).sum()
+    }
+
+    /// The other functions assume that every server fits into a [`ServerSet`].
+    pub(super) fn has_valid_size(&self) -> bool {
+        self.nodes() < NodeSet::CAPACITY
+    }
+
+    pub(super) fn servers_of(&self, role: Role) -> ServerSet {
+        (0..self.nodes()).map(ServerId).filter(|server| self.role_of(*server) == role).collect()
+    }
+
+    pub(super) fn role_of(&self, server: ServerId) -> Role {
+        let mut end = 0;
+        let found = self.list_role_sizes().into_iter().find(|(_, size)| {
+            end += size;
+            server.0 < end
+        });
+        found.expect("every server has a role").0
+    }
+
+    /// Returns the DB servers and the secondaries, which swap their work in a failover.
+    pub(super) fn data_servers(&self) -> ServerSet {
+        let first = self.coordinators + self.agents;
+        (first..first + self.dbservers + self.secondaries).map(ServerId).collect()
+    }
+
+    pub(super) fn agent_ids(&self) -> impl Iterator<Item = ServerId> + use<> {
+        (self.coordinators..self.coordinators + self.agents).map(ServerId)
+    }
+
+    pub(super) fn scheduler(&self) -> Option<ServerId> {
+        (self.schedulers > 0).then(|| ServerId(self.nodes() - 1))
+    }
+
+    pub(super) fn shard_of(&self, key: u32) -> ShardId {
+        (key % self.shards) as ShardId
+    }
+
+    pub(super) fn has_bug(&self, bug: Bug) -> bool {
+        self.bugs.has_bug(bug)
+    }
+
+    /// Interval at which servers repeat lost messages, as TCP would.
+    pub(super) fn resend_interval(&self) -> SimDuration {
+        self.heartbeat_interval.min(SimDuration::from_ms(200))
+    }
+
+    /// The time for one election of the agents and one failover.
+    pub(super) fn usual_recovery_time(&self) -> SimDuration {
+        let launch = if self.schedulers > 0 { self.task_timeout } else { SimDuration::ZERO };
+        let rounds = (self.supervision_interval + self.heartbeat_interval) * 4;
+        self.election_timeout_max * 2 + self.first_grace.max(self.grace).max(launch) + rounds
+    }
+
+    /// Every acknowledged write is on `write_concern` disks, and the Agency needs a majority.
+    pub(super) fn max_damaged_disks(&self) -> u32 {
+        (self.write_concern - 1).min(self.agents / 2)
+    }
+
+    /// Returns the settings of one node: the timers of `own`, and everything else of the cluster.
+    pub(super) fn with_timers_of(self, own: &Config) -> Config {
+        let Config { coordinators, agents, dbservers, secondaries, schedulers, shards, .. } = self;
+        let Config { active_dbservers, active_coordinators, replication_factor, write_concern, .. } = self;
+        let sized = Config { coordinators, agents, dbservers, secondaries, schedulers, shards, ..*own };
+        Config { active_dbservers, active_coordinators, replication_factor, write_concern, ..sized }
+    }
+
+    pub(super) fn problems(&self) -> Vec<KeyProblem> {
+        let at_most = |(key, found): (&'static str, u32), (other, max): (&'static str, u32)| {
+            let message = format!("`{key}` ({found}) exceeds `{other}` ({max})");
+            (found > max).then(|| KeyProblem::new(key, message).conflicting_with(other))
+        };
+        let reject = |is_wrong: bool, key, message: &str| is_wrong.then(|| KeyProblem::new(key, message));
+        let has_spares = self.active_dbservers < self.dbservers;
+        let servers = (if has_spares { "active_dbservers" } else { "dbservers" }, self.active_dbservers);
+        let factor = ("replication_factor", self.replication_factor);
+        let ok_threshold = ("ok_threshold", self.ok_threshold);
+        let election = ("election_timeout_min", self.election_timeout_min);
+        let is_async = self.secondaries > 0;
+        let problems = [
+            check_node_count(self.nodes(), NodeSet::CAPACITY - 1),
+            reject(self.agents.is_multiple_of(2), "agents", "the number of agents must be odd, such as 3"),
+            reject(self.schedulers > 1, "schedulers", "a cluster has at most one scheduler"),
+            at_most(("active_dbservers", self.active_dbservers), ("dbservers", self.dbservers)),
+            at_most(("active_coordinators", self.active_coordinators), ("coordinators", self.coordinators)),
+            at_most(factor, servers),
+            at_most(("write_concern", self.write_concern), factor),
+            reject(
+                is_async && (self.secondaries != self.dbservers || has_spares),
+                "secondaries",
+                "each DB server needs one secondary: set `secondaries` to `dbservers`, without spares",
+            ),
+            reject(
+                is_async && self.schedulers == 0,
+                "secondaries",
+                "only a scheduler fails over to secondaries: set `schedulers = 1`",
+            ),
+            reject(
+                is_async && self.replication_factor > 1,
+                "replication_factor",
+                "secondaries replace synchronous followers: set `replication_factor = 1`",
+            ),
+            KeyProblem::check_min_duration(("grace", self.grace), ok_threshold),
+            KeyProblem::check_min_duration(("election_timeout_max", self.election_timeout_max), election),
+            check_heartbeat_interval(self.heartbeat_interval, ok_threshold, "the agents"),
+            check_heartbeat_interval(self.heartbeat_interval, ("task_timeout", self.task_timeout), "tasks")
+                .filter(|_| self.schedulers > 0),
+            check_heartbeat_interval(
+                self.heartbeat_interval,
+                ("isolation_limit", self.isolation_limit),
+                "primaries",
+            )
+            .filter(|_| is_async),
+        ];
+        problems.into_iter().flatten().collect()
+    }
+}
+
+pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
+
+pub(super) const VARIATIONS: &[Variation] = &[
+    Variation::new("shards", &[Count(1), Count(2), Count(6)]),
+    Variation::new("replication_factor", &[Count(1), Count(3), Count(3)]),
+    Variation::new("write_concern", &[Count(2), With(&Count(2), &[("replication_factor", Count(3))])]),
+    Variation::new("fence_reads", &[Flag(true)]),
+    Variation::new("follower_timeout", &[ms(300), ms(60_000)]),
+];
+
+pub(super) const TAKING_OVER: Moment = Moment {
+    name: "taking-over",
+    doc: "A DB server asks the Agency to record it as the leader of a shard. The target `peer` is the \
+          previous leader.",
+};
+pub(super) const LEADER_REPLACED: Moment = Moment {
+    name: "leader-replaced",
+    doc: "The Agency leader proposes a new leader for a shard. The target `peer` is the new leader.",
+};
+pub(super) const FOLLOWER_DROPPED: Moment = Moment {
+    name: "follower-dropped",
+    doc: "A shard leader gives up an in-sync follower, which the Agency still lists. The target `peer` is \
+          the follower.",
+};
+pub(super) const SHARD_SYNCED: Moment = Moment {
+    name: "shard-synced",
+    doc: "A follower has received a copy of a shard, which may not be durable yet. The target `peer` is the \
+          leader.",
+};
+
+/// The agents use Raft, so the list also contains moments of Raft, such as [`VOTED`].
+const MOMENTS: &[Moment] = concat_slices![
+    &[TAKING_OVER, LEADER_REPLACED, FOLLOWER_DROPPED, SHARD_SYNCED, ELECTED, FIRST_COMMIT, COMMITTED],
+    &[DEPOSED, CAMPAIGNING, VOTED, STORED, TRUNCATED],
+];
+
+planted_bugs! {
+    ArangoDbBugs {
+        /// A restarted shard leader accepts writes before the Agency has recorded its takeover. The listed
+        /// followers lack these writes.
+        WritesBeforeTakeover = "arangodb/writes-before-takeover",
+        /// A shard leader that has resigned for a move accepts writes again.
+        ReclaimsResignedShard = "arangodb/reclaims-resigned-shard",
+        /// A resigning leader reports an outdated list of followers, which lacks the target of the move.
+        ReportsOutdatedFollowers = "arangodb/reports-outdated-followers",
+        /// At the end of a move, the Agency removes a healthy follower, and keeps the server that it should
+        /// clean out.
+        RemovesWrongFollower = "arangodb/removes-wrong-follower",
+        /// A coordinator completes the creation of the collection without a precondition, and overwrites a
+        /// newer Plan.
+        CreationUndoesFailover = "arangodb/creation-undoes-failover",
+        /// A shard leader applies a retried write again.
+        RetryWritesTwice = "arangodb/retry-writes-twice",
+        /// If the changes exceed one chunk, a secondary continues after the last change of the primary
+        /// instead of the last change of the chunk.
+        SecondarySkipsChanges = "arangodb/secondary-skips-changes",
+        /// A shard leader that restarts with an empty disk stays the leader, and its followers copy the empty
+        /// shard.
+        EmptyLeaderWipesFollowers = "arangodb/empty-leader-wipes-followers",
+        /// A primary without contact to the Agency accepts writes without a time limit.
+        IsolatedPrimaryWrites = "arangodb/isolated-primary-writes",
+        /// A follower that waits for a copy from a failed leader does not notice that it is the new leader.
+        SyncDelaysTakeover = "arangodb/sync-delays-takeover",
+        /// After a resynchronisation, a follower expects its previous following term, and refuses the first
+        /// write.
+        KeepsOldFollowingTerm = "arangodb/keeps-old-following-term",
+        /// A restarted follower does not resynchronise while the Agency lists it as in sync.
+        SkipsSyncAfterRestart = "arangodb/skips-sync-after-restart",
+        /// During an upgrade, a follower refuses the writes of a leader with a newer version.
+        RefusesNewerVersion = "arangodb/refuses-newer-version",
+        /// A new Agency leader assumes that it has just received a heartbeat from every server.
+        AssumesServersGood = "arangodb/assumes-servers-good",
+        /// A shard leader acknowledges a write before the Agency has removed the follower that lacks it.
+        DropsFollowerAfterAnswer = "arangodb/drops-follower-after-answer",
+        /// A shard leader still serves reads after it has learned of its successor.
+        DeposedLeaderServesReads = "arangodb/deposed-leader-serves-reads",
+        /// A failover promotes a planned follower even if the follower is not in sync.
+        PromotesStaleFollower = "arangodb/promotes-stale-follower",
+    }
+}

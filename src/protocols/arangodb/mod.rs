@@ -1,0 +1,43 @@
+//! An ArangoDB cluster: coordinators, the Agency, DB servers, asynchronous secondaries and a scheduler.
+//!
+//! `docs/systems/arangodb.md` describes the model and its limits. Paths such as `Agency/FailedLeader.cpp` in
+//! comments are files below `arangod/` in <https://github.com/arangodb/arangodb>.
+//!
+//! | part | files |
+//! |---|---|
+//! | every node | `node` runs a `task`, and on agents also the consensus protocol |
+//! | Agency | `store`, `supervision`, `jobs`; other roles use `agency_cache` |
+//! | coordinators | `coordinator`, `dump` |
+//! | DB servers | `db_server`, `leader`, `follower`, `secondary`, `storage` |
+//! | operators | `admin`, `scheduler` |
+//! | invariants | `monitor` |
+//!
+//! A client's write starts at `Coordinator::on_request`, and continues at `Leadership::on_request`.
+
+mod admin;
+mod agency_cache;
+mod config;
+mod coordinator;
+mod db_server;
+mod dump;
+mod follower;
+mod ids;
+mod jobs;
+mod leader;
+mod message;
+mod monitor;
+mod node;
+mod protocol;
+mod scheduler;
+mod secondary;
+mod storage;
+mod store;
+mod supervision;
+mod task;
+
+pub(super) use config::Config;
+pub use config::{ArangoDbBugs, BUGS, Bug};
+pub(super) use message::MESSAGE_KINDS;
+pub(super) use node::Consensus;
+pub(super) use protocol::define_protocol;
+pub(super) use store::AgencyStore;

@@ -1,0 +1,415 @@
+//! The invariants of an ArangoDB cluster, and its counters.
+//!
+//! The monitor knows the Agency's state from the first agent that applies each transaction. It knows the
+//! revision of each durable document on each server. It does not check the consensus protocol of the agents.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::config::{Config, Role};
+use super::ids::{ServerId, ServerSet, ShardId};
+use super::storage::{LogPosition, Revision};
+use super::store::{AgencyState, Current, Entry, Health, Mode, Plan, Transaction};
+use crate::base::keys::CheckSpec;
+use crate::base::{NodeId, SimTime};
+use crate::monitor::{Monitor, Violations};
+
+/// `clock` is the time on the clock of the reporting node.
+#[derive(Clone, Debug)]
+#[expect(dead_code, reason = "some fields appear only in traces")]
+pub(crate) enum Event {
+    // Agents.
+    Transacted { state: Arc<AgencyState>, transaction: Arc<Transaction> },
+    Supervises { term: u64 },
+    FirstHeartbeat { server: ServerId },
+    Judged { server: ServerId, health: Health },
+    // Disks of DB servers.
+    LostDisk,
+    Loaded { shard: ShardId, revisions: BTreeMap<u32, Revision> },
+    Stored { shard: ShardId, key: u32, revision: Revision },
+    // Shard leaders.
+    TookOver { shard: ShardId, term: u64 },
+    Accepted { shard: ShardId, version: u64, clock: SimTime },
+    Acknowledged { shard: ShardId, key: u32, revision: Revision },
+    ServedRead { shard: ShardId, term: u64 },
+    Dropped { shard: ShardId, server: ServerId },
+    Deposed { shard: ShardId, term: u64 },
+    // Followers.
+    Follows { shard: ShardId, following_term: Option<u64> },
+    Synchronised { shard: ShardId },
+    Refused { shard: ShardId, following_term: u64, is_listed: bool },
+    // Primaries and secondaries.
+    ReachedAgency { clock: SimTime },
+    Logged { position: LogPosition, digest: u64 },
+    CaughtUp { server: ServerId, position: LogPosition, digest: u64 },
+    // All roles.
+    Launched { role: Role, release: u32 },
+    Counted(&'static str, u64),
+}
+
+const ONE_LEADER: CheckSpec = CheckSpec {
+    name: "one-shard-leader",
+    doc: "In each version of the Plan, only the planned leader of a shard accepts writes, and only until it must resign.",
+};
+const IN_SYNC: CheckSpec = CheckSpec {
+    name: "current-has-writes",
+    doc: "Every server that Current names as in sync or as a failover candidate has all acknowledged writes, unless it has lost its disk.",
+};
+const PRECONDITIONS: CheckSpec = CheckSpec {
+    name: "plan-preconditions",
+    doc: "Each change of the Plan builds on the latest Plan. A new leader is a failover candidate, and a move removes only its source.",
+};
+const DEPOSED_READS: CheckSpec = CheckSpec {
+    name: "no-deposed-reads",
+    doc: "A shard leader serves no read after it has learned of its successor.",
+};
+const KEEPS_FOLLOWERS: CheckSpec = CheckSpec {
+    name: "no-needless-drop",
+    doc: "A follower leaves Current only after its leader has dropped it. A follower accepts the writes of its leader, or resynchronises.",
+};
+const HEALTH: CheckSpec = CheckSpec {
+    name: "good-needs-heartbeat",
+    doc: "An Agency leader declares a server GOOD only after it has received a heartbeat of that server.",
+};
+const SECONDARY: CheckSpec = CheckSpec {
+    name: "secondary-matches-primary",
+    doc: "At each position of the primary's log, the secondary has the same documents as the primary.",
+};
+const ISOLATION: CheckSpec = CheckSpec {
+    name: "isolation-limit",
+    doc: "A primary that has a secondary accepts no write after `isolation_limit` without contact to the Agency.",
+};
+
+const COUNTERS: [&str; 15] = [
+    "agency_transactions",
+    "agency_leaders",
+    "servers_failed",
+    "failovers",
+    "followers_dropped",
+    "shard_syncs",
+    "documents_resynchronised",
+    "refusals_by_write_concern",
+    "shards_moved",
+    "servers_added",
+    "servers_cleaned_out",
+    "servers_upgraded",
+    "dumps_consistent",
+    "dumps_inconsistent",
+    "restores",
+];
+
+pub(super) struct ClusterMonitor {
+    config: Config,
+    violations: Violations,
+    state: Arc<AgencyState>,
+    shards: Vec<ShardHistory>,
+    servers: Vec<ServerHistory>,
+    counters: BTreeMap<&'static str, u64>,
+}
+
+#[derive(Clone, Default)]
+struct ShardHistory {
+    /// The server that may accept writes in each version of the Plan.
+    writers: BTreeMap<u64, Option<ServerId>>,
+    acknowledged: BTreeMap<u32, Revision>,
+    stored: BTreeMap<ServerId, BTreeMap<u32, Revision>>,
+    /// The servers that have lost their disk, and have not received a new copy.
+    without_disk: ServerSet,
+    /// The failover candidates before the latest takeover.
+    earlier_candidates: ServerSet,
+    dropped: ServerSet,
+}
+
+/// What a server has reported since its last crash.
+#[derive(Clone, Default)]
+struct ServerHistory {
+    deposed_terms: BTreeMap<ShardId, u64>,
+    following_terms: BTreeMap<ShardId, u64>,
+    heartbeats: BTreeSet<ServerId>,
+    agency_contact: Option<SimTime>,
+    logged: Option<(LogPosition, u64)>,
+}
+
+impl Monitor<Event> for ClusterMonitor {
+    fn observe(&mut self, at: SimTime, node: NodeId, event: &Event) {
+        let server = ServerId(node.0);
+        self.record(server, event);
+        match *event {
+            Event::Transacted { ref state, ref transaction } => self.on_transaction(at, state, transaction),
+            Event::Acknowledged { shard, key, .. } => self.check_candidates(at, shard, key..=key),
+            Event::Loaded { shard, .. } => self.check_candidates(at, shard, 0..=u32::MAX),
+            Event::TookOver { shard, .. } => self.on_takeover(at, server, shard),
+            Event::Accepted { shard, version, clock } => {
+                self.check_writer(at, server, (shard, version), clock)
+            }
+            _ => self.check_against_own_history(at, server, event),
+        }
+    }
+
+    fn on_crash(&mut self, _: SimTime, node: NodeId) {
+        self.servers[node.index()] = ServerHistory::default();
+    }
+
+    fn violations(&self) -> &Violations {
+        &self.violations
+    }
+
+    /// The first leaders of all shards count as one term.
+    fn leader_terms(&self) -> u64 {
+        let terms = self.state.plans.iter().map(|plan| plan.term);
+        terms.filter(|term| *term > 0).reduce(|sum, term| sum + term - 1).unwrap_or(0)
+    }
+
+    fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
+        COUNTERS.map(|name| (name, self.counters.get(name).copied().unwrap_or(0))).to_vec()
+    }
+}
+
+impl ClusterMonitor {
+    pub(super) const CHECKS: &[CheckSpec] =
+        &[ONE_LEADER, IN_SYNC, PRECONDITIONS, DEPOSED_READS, KEEPS_FOLLOWERS, HEALTH, SECONDARY, ISOLATION];
+
+    pub(super) fn new(config: &Config) -> Self {
+        let unchecked: &[CheckSpec] =
+            if config.secondaries > 0 { &[IN_SYNC, KEEPS_FOLLOWERS] } else { &[SECONDARY, ISOLATION] };
+        let checks: Vec<CheckSpec> =
+            Self::CHECKS.iter().copied().filter(|check| !unchecked.contains(check)).collect();
+        ClusterMonitor {
+            config: *config,
+            violations: Violations::only(&checks),
+            state: Arc::new(AgencyState::new(config)),
+            shards: vec![ShardHistory::default(); config.shards as usize],
+            servers: vec![ServerHistory::default(); config.nodes() as usize],
+            counters: BTreeMap::new(),
+        }
+    }
+
+    fn count(&mut self, name: &'static str, amount: impl Into<u64>) {
+        debug_assert!(COUNTERS.contains(&name), "{name} is not in `COUNTERS`");
+        *self.counters.entry(name).or_default() += amount.into();
+    }
+
+    fn report(&mut self, at: SimTime, check: CheckSpec, detail: String) {
+        self.violations.record_if_violated(at, check, Err(detail));
+    }
+
+    fn record(&mut self, server: ServerId, event: &Event) {
+        let own = &mut self.servers[server.index()];
+        match *event {
+            Event::Supervises { .. } => {
+                own.heartbeats.clear();
+                self.count("agency_leaders", true);
+            }
+            Event::FirstHeartbeat { server } => {
+                own.heartbeats.insert(server);
+            }
+            Event::LostDisk => {
+                self.shards.iter_mut().for_each(|shard| shard.without_disk = shard.without_disk.with(server))
+            }
+            Event::Loaded { shard, ref revisions } => {
+                self.shards[shard].stored.insert(server, revisions.clone());
+            }
+            Event::Stored { shard, key, revision } => {
+                self.shards[shard].stored.entry(server).or_default().insert(key, revision);
+            }
+            Event::Acknowledged { shard, key, revision } => {
+                let latest = self.shards[shard].acknowledged.entry(key).or_default();
+                *latest = revision.max(*latest);
+            }
+            Event::Dropped { shard, server } => {
+                self.shards[shard].dropped = self.shards[shard].dropped.with(server)
+            }
+            Event::Deposed { shard, term } => {
+                own.deposed_terms.insert(shard, term);
+            }
+            Event::Follows { shard, following_term: Some(term) } => {
+                own.following_terms.insert(shard, term);
+            }
+            Event::Follows { shard, following_term: None } => {
+                own.following_terms.remove(&shard);
+            }
+            Event::Synchronised { shard } => {
+                self.shards[shard].without_disk = self.shards[shard].without_disk.without(server);
+                self.count("shard_syncs", true);
+            }
+            Event::ReachedAgency { clock } => own.agency_contact = Some(clock),
+            Event::Logged { position, digest } => own.logged = Some((position, digest)),
+            Event::Launched { .. } => own.deposed_terms.clear(),
+            Event::Counted(name, amount) => self.count(name, amount),
+            _ => {}
+        }
+    }
+
+    fn check_against_own_history(&mut self, at: SimTime, server: ServerId, event: &Event) {
+        let (own, node) = (&self.servers[server.index()], server.node());
+        let (check, detail) = match *event {
+            Event::ServedRead { shard, term } if own.deposed_terms.get(&shard) >= Some(&term) => (
+                DEPOSED_READS,
+                format!("{node} serves a read of shard {shard}, but knows that term {term} has ended"),
+            ),
+            Event::Judged { server, health: Health::Good } if !own.heartbeats.contains(&server) => {
+                (HEALTH, format!("{node} declares {} GOOD without a heartbeat from it", server.node()))
+            }
+            Event::Refused { shard, following_term, .. }
+                if own.following_terms.get(&shard) == Some(&following_term) =>
+            {
+                (
+                    KEEPS_FOLLOWERS,
+                    format!("{node} refuses a write of shard {shard} from the leader that it follows"),
+                )
+            }
+            Event::Refused { shard, is_listed: true, .. } if !own.following_terms.contains_key(&shard) => {
+                let why = "it knows that Current lists it, but it has not started to resynchronise";
+                (KEEPS_FOLLOWERS, format!("{node} refuses a write of shard {shard}: {why}"))
+            }
+            Event::CaughtUp { server, position, digest }
+                if self.servers[server.index()]
+                    .logged
+                    .is_some_and(|logged| logged.0 == position && logged.1 != digest) =>
+            {
+                let (index, primary) = (position.index, server.node());
+                (
+                    SECONDARY,
+                    format!(
+                        "at index {index} of the log, {node} has other documents than its primary {primary}"
+                    ),
+                )
+            }
+            _ => return,
+        };
+        self.report(at, check, detail);
+    }
+
+    fn check_writer(
+        &mut self,
+        at: SimTime,
+        server: ServerId,
+        (shard, version): (ShardId, u64),
+        clock: SimTime,
+    ) {
+        let node = server.node();
+        if let Some(writer) =
+            self.shards[shard].writers.get(&version).filter(|writer| **writer != Some(server))
+        {
+            let planned =
+                writer.map_or("orders it to resign".to_owned(), |other| format!("names {}", other.node()));
+            let detail = format!(
+                "{node} accepts a write of shard {shard}, but version {version} of the Plan {planned}"
+            );
+            self.report(at, ONE_LEADER, detail);
+        }
+        let silence = self.servers[server.index()].agency_contact.map(|contact| clock.since(contact));
+        if let Some(silence) = silence.filter(|silence| *silence > self.config.isolation_limit) {
+            self.report(
+                at,
+                ISOLATION,
+                format!("{node} accepts a write after {silence} without contact to the Agency"),
+            );
+        }
+    }
+
+    fn check_candidates(&mut self, at: SimTime, shard: ShardId, keys: std::ops::RangeInclusive<u32>) {
+        let history = &self.shards[shard];
+        let candidates = self.state.currents[shard].candidates.difference(history.without_disk);
+        let missing = candidates.iter().find_map(|server| {
+            let stored = |key| history.stored.get(&server).and_then(|stored| stored.get(key));
+            let mut acknowledged = history.acknowledged.range(keys.clone());
+            acknowledged
+                .find(|(key, revision)| stored(*key) < Some(revision))
+                .map(|(key, _)| (server.node(), *key))
+        });
+        if let Some((node, key)) = missing {
+            let detail = format!(
+                "Current lists {node} for shard {shard}, but {node} lacks an acknowledged write of key {key}"
+            );
+            self.report(at, IN_SYNC, detail);
+        }
+    }
+
+    /// The loss of all copies is no violation. The checks of the history report the lost writes.
+    fn on_takeover(&mut self, at: SimTime, server: ServerId, shard: ShardId) {
+        let history = &mut self.shards[shard];
+        if history.without_disk.contains(server)
+            && history.earlier_candidates.difference(history.without_disk).is_empty()
+        {
+            history.acknowledged.clear();
+        }
+        history.without_disk = history.without_disk.without(server);
+        self.check_candidates(at, shard, 0..=u32::MAX);
+    }
+
+    fn on_transaction(&mut self, at: SimTime, state: &Arc<AgencyState>, transaction: &Transaction) {
+        if state.revision <= self.state.revision {
+            return;
+        }
+        let before = std::mem::replace(&mut self.state, state.clone());
+        // An agent can crash between a transaction and its report, and then restart from a snapshot.
+        if state.revision > before.revision + 1 {
+            return;
+        }
+        self.count("agency_transactions", true);
+        for update in &transaction.updates {
+            match *update {
+                Entry::Plan(shard, plan) if plan != before.plans[shard] => {
+                    self.on_new_plan(at, shard, &before)
+                }
+                Entry::Current(shard, current) => {
+                    self.on_new_current(at, shard, before.currents[shard], current)
+                }
+                Entry::Health(_, health) => self.count("servers_failed", health == Health::Failed),
+                Entry::Server(server, record) => {
+                    let old = before.servers[server.index()];
+                    let was_unused = matches!(old.mode, Mode::Spare | Mode::CleaningOut);
+                    self.count("servers_added", was_unused && record.mode == Mode::Active);
+                    self.count(
+                        "servers_cleaned_out",
+                        (old.mode, record.mode) == (Mode::CleaningOut, Mode::Spare),
+                    );
+                    self.count("servers_upgraded", record.release > old.release);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn on_new_plan(&mut self, at: SimTime, shard: ShardId, before: &AgencyState) {
+        let (old, new): (Plan, Plan) = (before.plans[shard], self.state.plans[shard]);
+        self.shards[shard].writers.insert(new.version, (!new.is_resigning).then_some(new.leader));
+        let has_new_leader = old.version > 0 && new.leader != old.leader;
+        let removed = old.servers.difference(new.servers);
+        self.count("failovers", has_new_leader && new.job.is_none());
+        self.count("shards_moved", old.job.is_some() && !removed.is_empty());
+        let candidates = before.currents[shard].candidates;
+        let is_eligible =
+            candidates.is_empty() || candidates.contains(new.leader) || self.config.secondaries > 0;
+        let problem = if new.version != old.version + 1 {
+            format!("version {} replaces version {}", new.version, old.version)
+        } else if has_new_leader && !is_eligible {
+            format!("the new leader {} is no failover candidate", new.leader.node())
+        } else if let Some(job) = old.job.filter(|job| !removed.without(job.from).is_empty()) {
+            format!("a move away from {} removes another server", job.from.node())
+        } else {
+            return;
+        };
+        self.report(at, PRECONDITIONS, format!("in the Plan of shard {shard}, {problem}"));
+    }
+
+    fn on_new_current(&mut self, at: SimTime, shard: ShardId, old: Current, new: Current) {
+        let history = &mut self.shards[shard];
+        if new.epoch != old.epoch {
+            history.earlier_candidates = old.candidates;
+        } else if self.config.secondaries == 0 {
+            let removed = old.in_sync.difference(new.in_sync);
+            let needless = removed.difference(history.dropped).difference(history.without_disk).iter().next();
+            history.dropped = history.dropped.difference(removed);
+            self.count("followers_dropped", removed.len());
+            if let Some(node) = needless.map(ServerId::node) {
+                let detail = format!(
+                    "Current of shard {shard} no longer lists {node}, but the leader has not dropped {node}"
+                );
+                self.report(at, KEEPS_FOLLOWERS, detail);
+            }
+        }
+        self.check_candidates(at, shard, 0..=u32::MAX);
+    }
+}

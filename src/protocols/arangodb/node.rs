@@ -1,0 +1,283 @@
+//! Each node runs one [`Task`]. An agent also runs one node of the protocol [`Consensus`], which numbers the
+//! agents from 0.
+
+use std::sync::Arc;
+
+use super::admin::Admin;
+use super::config::{Config, Role};
+use super::ids::{ServerId, ServerSet};
+use super::message::{Message, Request, Response};
+use super::monitor::Event;
+use super::storage::Record;
+use super::store::{AgencyState, AgencyStore, Mode, Transaction};
+use super::task::{ClusterConfig, Ctx, Task, TaskState, Timer};
+use crate::base::{ClientId, DiskError, NodeId, Ticket};
+use crate::history::Value;
+use crate::process::{
+    Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
+    renumber_nodes_in_text,
+};
+use crate::replication::LogRequest;
+
+/// The protocol that replicates the Agency.
+pub(crate) trait Consensus: Process<Request = LogRequest<Transaction>> {
+    const VOTE_BYTES: u64;
+    /// The kinds of message of the whole cluster.
+    const MESSAGE_KINDS: &'static [&'static str];
+
+    fn start_agent(
+        config: &Config,
+        store: AgencyStore,
+        boot: Boot<Self::Record>,
+        ctx: &mut Context<Self>,
+    ) -> Self;
+    fn store(&self) -> &AgencyStore;
+    fn store_mut(&mut self) -> &mut AgencyStore;
+}
+
+pub(super) struct Node<G: Consensus> {
+    task: Task,
+    consensus: Option<G>,
+    /// While its task is stopped, an agent loses messages, and its timers wait.
+    delayed_timers: Vec<G::Timer>,
+}
+
+struct TaskScope;
+
+impl<G: Consensus> OutputWrapper<Node<G>, Task> for TaskScope {
+    fn wrap_message(&self, inner: Message) -> Either<Message, G::Message> {
+        Either::First(inner)
+    }
+    fn wrap_record(&self, inner: Record) -> Either<Record, G::Record> {
+        Either::First(inner)
+    }
+    fn wrap_timer(&self, inner: Timer) -> Either<Timer, G::Timer> {
+        Either::First(inner)
+    }
+    fn wrap_response(&self, inner: Response) -> Response {
+        inner
+    }
+    fn wrap_observation(&self, inner: Event) -> Option<Event> {
+        Some(inner)
+    }
+}
+
+struct ConsensusScope {
+    first_agent: u32,
+}
+
+impl<G: Consensus> OutputWrapper<Node<G>, G> for ConsensusScope {
+    fn wrap_message(&self, inner: G::Message) -> Either<Message, G::Message> {
+        Either::Second(inner)
+    }
+    fn wrap_record(&self, inner: G::Record) -> Either<Record, G::Record> {
+        Either::Second(inner)
+    }
+    fn wrap_timer(&self, inner: G::Timer) -> Either<Timer, G::Timer> {
+        Either::Second(inner)
+    }
+    fn wrap_response(&self, _: G::Response) -> Response {
+        unreachable!("`route_response` sends no response of an agent to a client")
+    }
+    fn wrap_observation(&self, _: G::Observation) -> Option<Event> {
+        None
+    }
+    fn has_monitors(&self) -> bool {
+        false
+    }
+    fn to_cluster_node_id(&self, inner: NodeId) -> NodeId {
+        NodeId(inner.0 + self.first_agent)
+    }
+    fn to_nested_node_id(&self, outer: NodeId) -> NodeId {
+        NodeId(outer.0 - self.first_agent)
+    }
+    fn route_response(&self, _: ClientId, _: RequestId, _: G::Response) -> ResponseDestination<Node<G>> {
+        ResponseDestination::Discarded
+    }
+}
+
+impl<G: Consensus> Process for Node<G> {
+    type Config = ClusterConfig;
+    type Message = Either<Message, G::Message>;
+    type Record = Either<Record, G::Record>;
+    type Request = Request;
+    type Response = Response;
+    type Admin = Admin;
+    type Observation = Event;
+    type Timer = Either<Timer, G::Timer>;
+
+    const RECOVERS: bool = true;
+
+    fn start(cluster: &ClusterConfig, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
+        let config = &cluster.config;
+        let own = boot.select_nested_process_records(Some, |record| {
+            if let Either::First(own) = record { Some(own.clone()) } else { None }
+        });
+        let task = ctx.run_process(&TaskScope, |ctx| Task::start(cluster, own, ctx));
+        let consensus = (config.role_of(task.id) == Role::Agent).then(|| {
+            let own = boot.select_nested_process_records(Some, |record| {
+                if let Either::Second(own) = record { Some(own.clone()) } else { None }
+            });
+            let store = AgencyStore { state: Arc::new(AgencyState::new(config)), unreported: Vec::new() };
+            let scope = ConsensusScope { first_agent: config.coordinators };
+            ctx.run_process(&scope, |ctx| G::start_agent(config, store, own, ctx))
+        });
+        let mut node = Node { task, consensus, delayed_timers: Vec::new() };
+        node.connect_agent(ctx);
+        node
+    }
+
+    fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
+        match message {
+            Either::First(message) => self.run_task(ctx, |task, ctx| task.on_message(from, message, ctx)),
+            Either::Second(_) if self.is_stopped() => {}
+            Either::Second(message) => {
+                let from = NodeId(from.0 - self.task.cluster.config.coordinators);
+                self.run_consensus(ctx, |consensus, ctx| consensus.on_message(from, message, ctx));
+            }
+        }
+        self.connect_agent(ctx);
+    }
+
+    fn on_timer(&mut self, timer: Self::Timer, ctx: &mut Context<Self>) {
+        match timer {
+            Either::First(timer) => self.run_task(ctx, |task, ctx| task.on_timer(timer, ctx)),
+            Either::Second(timer) if self.is_stopped() => self.delayed_timers.push(timer),
+            Either::Second(timer) => self.run_consensus(ctx, |consensus, ctx| consensus.on_timer(timer, ctx)),
+        }
+        self.connect_agent(ctx);
+    }
+
+    fn on_request(&mut self, client: ClientId, id: RequestId, request: Request, ctx: &mut Context<Self>) {
+        self.run_task(ctx, |task, ctx| task.on_request(client, id, request, ctx));
+    }
+
+    fn on_admin(&mut self, command: Admin, ctx: &mut Context<Self>) {
+        self.run_task(ctx, |task, ctx| task.on_admin(command, ctx));
+        self.connect_agent(ctx);
+    }
+
+    /// On an agent, only the consensus protocol writes to the disk.
+    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+        if self.consensus.is_none() {
+            return self.run_task(ctx, |task, ctx| task.on_durable(write, result, ctx));
+        }
+        self.run_consensus(ctx, |consensus, ctx| consensus.on_durable(write, result, ctx));
+        self.connect_agent(ctx);
+    }
+
+    fn leads(&self) -> Option<u64> {
+        match &self.task.state {
+            TaskState::DbServer(server) => server.find_highest_term(),
+            TaskState::Agent(_) => self.consensus.as_ref()?.leads(),
+            _ => None,
+        }
+    }
+
+    fn takes_part(&self) -> bool {
+        !matches!(self.task.state, TaskState::Broken) && self.consensus.as_ref().is_none_or(G::takes_part)
+    }
+
+    /// If only some nodes recover from random faults, they include a majority of each of these sets.
+    fn electorates(&self) -> Vec<Vec<NodeId>> {
+        let config = &self.task.cluster.config;
+        let sets = [config.servers_of(Role::Agent), config.data_servers()];
+        sets.map(|set| set.iter().map(ServerId::node).collect()).to_vec()
+    }
+
+    /// Any operation may need the Agency, because only the Agency drops followers and replaces leaders.
+    fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
+        let config = &available.first()?.1.task.cluster.config;
+        let require = |role, servers: ServerSet, needed: u32| Quorum {
+            role,
+            members: servers.iter().map(ServerId::node).collect(),
+            needed: needed as usize,
+        };
+        let mut quorums = vec![require("agents", config.servers_of(Role::Agent), config.agents / 2 + 1)];
+        quorums
+            .extend(config.scheduler().map(|scheduler| require("schedulers", ServerSet::only(scheduler), 1)));
+        let states = available.iter().filter_map(|(_, node)| Some(&node.consensus.as_ref()?.store().state));
+        let Some(state) = states.max_by_key(|state| state.revision) else { return Some(quorums) };
+        let is_active = |server| state.mode(server) == Mode::Active;
+        quorums.push(require(
+            "active coordinators",
+            config.servers_of(Role::Coordinator).filter(is_active),
+            1,
+        ));
+        for (shard, (plan, current)) in state.plans.iter().zip(&state.currents).enumerate() {
+            let has_no_copy = |server: ServerId| {
+                let storage = available
+                    .iter()
+                    .find(|(id, _)| *id == server.node())
+                    .and_then(|(_, node)| node.task.storage());
+                storage.is_some_and(|storage| storage.get(shard).is_none())
+            };
+            let usable = config.data_servers().filter(is_active).union(plan.servers);
+            quorums.push(require("DB servers", usable, config.write_concern));
+            let with_copy = current.candidates.filter(|server| !has_no_copy(server));
+            let successors = if config.secondaries > 0 { plan.servers } else { with_copy };
+            quorums.extend((!successors.is_empty()).then(|| require("in-sync servers", successors, 1)));
+        }
+        quorums.sort_by_key(|quorum| (quorum.role, quorum.members.clone()));
+        quorums.dedup();
+        Some(quorums)
+    }
+
+    fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
+        if let TaskState::DbServer(server) = &self.task.state { server.list_values(keys) } else { None }
+    }
+
+    fn waits_for(&self) -> Option<String> {
+        let first_agent = self.task.cluster.config.coordinators;
+        match &self.task.state {
+            TaskState::Stopped(_) => Some("waits for the scheduler".to_owned()),
+            TaskState::Coordinator(coordinator) => {
+                (!coordinator.is_serving()).then(|| "refuses requests".to_owned())
+            }
+            TaskState::Agent(_) => {
+                Some(renumber_nodes_in_text(&self.consensus.as_ref()?.waits_for()?, first_agent))
+            }
+            TaskState::DbServer(server) => Some(server.describe_wait()),
+            TaskState::Broken | TaskState::Scheduler(_) => None,
+        }
+    }
+}
+
+impl<G: Consensus> Node<G> {
+    fn is_stopped(&self) -> bool {
+        matches!(self.task.state, TaskState::Stopped(_))
+    }
+
+    fn run_task(&mut self, ctx: &mut Context<Self>, handler: impl FnOnce(&mut Task, &mut Ctx)) {
+        ctx.run_process(&TaskScope, |ctx| handler(&mut self.task, ctx));
+    }
+
+    fn run_consensus(&mut self, ctx: &mut Context<Self>, handler: impl FnOnce(&mut G, &mut Context<G>)) {
+        let Some(consensus) = &mut self.consensus else { return };
+        let scope = ConsensusScope { first_agent: self.task.cluster.config.coordinators };
+        ctx.run_process(&scope, |ctx| handler(consensus, ctx));
+    }
+
+    /// Passes an agent's transactions to the consensus protocol, and the replicated state back to the agent.
+    fn connect_agent(&mut self, ctx: &mut Context<Self>) {
+        if let TaskState::Agent(agent) = &mut self.task.state {
+            for transaction in std::mem::take(&mut agent.proposals) {
+                let request = LogRequest::Propose(transaction);
+                self.run_consensus(ctx, |consensus, ctx| {
+                    consensus.on_request(ClientId(0), RequestId(0), request, ctx)
+                });
+            }
+            for timer in std::mem::take(&mut self.delayed_timers) {
+                ctx.set_timer(Either::Second(timer), self.task.cluster.config.resend_interval());
+            }
+        }
+        let Some(consensus) = &mut self.consensus else { return };
+        for (transaction, state) in consensus.store_mut().unreported.drain(..) {
+            ctx.observe(Event::Transacted { state, transaction });
+        }
+        if let TaskState::Agent(agent) = &mut self.task.state {
+            let (term, state) = (consensus.leads(), &consensus.store().state);
+            ctx.run_process(&TaskScope, |ctx| agent.on_consensus_step(term, state, ctx));
+        }
+    }
+}

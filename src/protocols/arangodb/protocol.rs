@@ -1,0 +1,116 @@
+//! Adds ArangoDB to the list of protocols, and defines its clients.
+
+use std::sync::Arc;
+
+use super::admin::Admin;
+use super::config::{self, Config};
+use super::message::{Request, Response};
+use super::monitor::ClusterMonitor;
+use super::node::{Consensus, Node};
+use super::task::ClusterConfig;
+use crate::base::keys::{KeyProblem, Settings};
+use crate::base::{NodeId, Seed};
+use crate::concat_slices;
+use crate::placement::Server;
+use crate::protocols::setting_problems::check_election_timeout;
+use crate::replication::estimate_election_time;
+use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
+use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::workload::{Operation, Reply, Service, ServiceClient};
+
+pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
+    Protocol {
+        spec: ProtocolSpec {
+            name: "arangodb",
+            doc: "An ArangoDB cluster: coordinators, agents, and DB servers with synchronously replicated shards or asynchronous secondaries.",
+            section: config::SECTION,
+            varies: config::VARIATIONS,
+            bugs: config::BUGS,
+            survives: config::TOLERATED_FAULTS,
+            validate: validate::<G>,
+            admin_commands: Admin::COMMANDS,
+            idle: Admin::find_command_problem,
+            promises: |settings| {
+                if settings.bool("fence_reads") == Some(true) { LINEARIZABLE } else { LINEARIZABLE_WRITES }
+            },
+            checks: concat_slices![ClusterMonitor::CHECKS, run::CHECKS],
+            message_kinds: G::MESSAGE_KINDS,
+            stragglers: &[
+                "Transact",
+                "AgencyUpdate",
+                "Replicate",
+                "Replicated",
+                "SyncShard",
+                "ShardCopy",
+                "Forward",
+                "Heartbeat",
+            ],
+        },
+        run: run_cluster::<G>,
+    }
+}
+
+fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+    let config = Config::from_settings(settings, &[]);
+    let mut problems = config.problems();
+    if around.loses_all_messages() {
+        problems
+            .push(KeyProblem::new("loss", "the cluster cannot start: every message between nodes is lost"));
+    } else if let Some(trip) =
+        around.min_round_trip(G::VOTE_BYTES).filter(|_| config.agents > 1 && problems.is_empty())
+    {
+        let vote = (trip.total(), trip.find_key_with_longest_delay());
+        let timeout = ("election_timeout_max", config.election_timeout_max);
+        problems.extend(check_election_timeout("Agency leader", vote, timeout, 1));
+    }
+    problems.extend(around.check_recovery_time(config.usual_recovery_time()));
+    problems
+}
+
+fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    let config = Config::from_settings(&scenario.protocol_settings, &scenario.bugs);
+    let locate = |node| Server::from_topology(NodeId(node), scenario.network.topology.as_deref());
+    let locations: Arc<[Server]> = (0..scenario.nodes).map(locate).collect();
+    let read_config = |settings: &Settings| ClusterConfig {
+        config: config.with_timers_of(&Config::from_settings(settings, &scenario.bugs)),
+        locations: locations.clone(),
+        client_timeout: scenario.clients.timeout,
+    };
+    let recovery = scenario.find_longest_time(|settings| {
+        let config = read_config(settings).config;
+        let timeouts = (config.election_timeout_min, config.election_timeout_max);
+        let (latency, vote) = (scenario.network.tail_latency(), scenario.estimate_vote_time(timeouts.0));
+        // A failover and a resynchronisation take several transactions.
+        let steps = config.usual_recovery_time() + config.grace + scenario.estimate_slow_round_trip() * 20;
+        estimate_election_time(3, config.agents, timeouts, latency, vote) + steps
+    });
+    Simulation::<Node<G>, _, _>::new(read_config(&scenario.protocol_settings))
+        .with_node_settings(scenario, read_config)
+        .with_clients(ServiceClient::all(DocumentService, &scenario.clients, config.coordinators))
+        .with_monitor(ClusterMonitor::new(&config))
+        .with_admin_commands(Admin::parse)
+        .with_max_damaged_disks(config.max_damaged_disks())
+        .with_recovery_time(recovery)
+        .run(scenario, seed, watcher)
+}
+
+/// Clients know only the coordinators, and every coordinator serves every operation.
+#[derive(Clone, Copy, Debug)]
+struct DocumentService;
+
+impl<G: Consensus> Service<Node<G>> for DocumentService {
+    fn request(&self, _: u32, _: u32, operation: Operation) -> Request {
+        Request(operation)
+    }
+
+    fn can_any_node_serve(&self, _: Operation) -> bool {
+        true
+    }
+
+    fn reply(&self, response: Response) -> Reply {
+        match response {
+            Response::Done(answer) => Reply::Done(answer),
+            Response::Unavailable => Reply::Elsewhere(None),
+        }
+    }
+}

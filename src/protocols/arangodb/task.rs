@@ -1,0 +1,206 @@
+//! The server process on a node. With a scheduler, the process runs only after the scheduler has launched it.
+
+use std::sync::Arc;
+
+use super::admin::Admin;
+use super::agency_cache::AgencyCache;
+use super::config::{Config, Role};
+use super::coordinator::Coordinator;
+use super::db_server::DbServer;
+use super::ids::ServerId;
+use super::message::{Message, Origin, Request, Response};
+use super::monitor::Event;
+use super::scheduler::Scheduler;
+use super::storage::{Record, Storage};
+use super::supervision::Agent;
+use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, Ticket};
+use crate::placement::Server;
+use crate::process::{Boot, BootKind, Context, Process, RequestId};
+
+pub(super) type Ctx<'a> = Context<'a, Task>;
+
+#[derive(Clone, Debug)]
+pub(crate) struct ClusterConfig {
+    pub(super) config: Config,
+    /// The place of each node in `[topology]`.
+    pub(super) locations: Arc<[Server]>,
+    pub(super) client_timeout: SimDuration,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Task {
+    pub(super) cluster: ClusterConfig,
+    pub(super) id: ServerId,
+    pub(super) state: TaskState,
+    release: u32,
+    /// The bits from 44 count the incarnations of the node, and the bits from 24 its launches. The task uses
+    /// the lower bits for numbers that must not repeat.
+    reboot_id: u64,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum TaskState {
+    /// The task waits for the scheduler. A DB server keeps its documents.
+    Stopped(Option<Storage>),
+    /// The disk has failed or is corrupted.
+    Broken,
+    Coordinator(Box<Coordinator>),
+    Agent(Box<Agent>),
+    DbServer(Box<DbServer>),
+    Scheduler(Box<Scheduler>),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) enum Timer {
+    Heartbeat,
+    Supervise,
+    Resend,
+    Poll,
+    Retry(Origin),
+}
+
+impl Process for Task {
+    type Config = ClusterConfig;
+    type Message = Message;
+    type Record = Record;
+    type Request = Request;
+    type Response = Response;
+    type Admin = Admin;
+    type Observation = Event;
+    type Timer = Timer;
+
+    fn start(cluster: &ClusterConfig, mut boot: Boot<Record>, ctx: &mut Ctx) -> Self {
+        let (config, id, reboot_id) = (&cluster.config, ServerId(ctx.id().0), (boot.incarnation + 1) << 44);
+        let mut state = TaskState::Stopped(None);
+        if config.data_servers().contains(id) {
+            if boot.kind == BootKind::Replacement {
+                ctx.observe(Event::LostDisk);
+            }
+            let log = (config.secondaries > 0).then_some(reboot_id);
+            let storage = Storage::recover(config.shards, boot.take(JournalId::default()), log, ctx);
+            state = storage.map_or(TaskState::Broken, |storage| TaskState::Stopped(Some(storage)));
+        }
+        let mut task = Task { cluster: cluster.clone(), id, state, release: 0, reboot_id };
+        if config.scheduler().is_none_or(|scheduler| scheduler == id) {
+            task.launch(0, ctx);
+        } else {
+            task.send_heartbeats(ctx);
+        }
+        task
+    }
+
+    fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Ctx) {
+        let from = ServerId(from.0);
+        match (&mut self.state, message) {
+            (_, Message::LaunchTask { release }) => self.launch(release, ctx),
+            (_, Message::StopTask { release }) if self.release < release => self.stop(ctx),
+            (TaskState::Coordinator(coordinator), message) => coordinator.on_message(message, ctx),
+            (TaskState::Agent(agent), message) => agent.on_message(from, message, ctx),
+            (TaskState::DbServer(server), message) => server.on_message(from, message, ctx),
+            (TaskState::Scheduler(scheduler), message) => scheduler.on_message(from, message, ctx),
+            (TaskState::Stopped(_) | TaskState::Broken, _) => {}
+        }
+    }
+
+    fn on_timer(&mut self, timer: Timer, ctx: &mut Ctx) {
+        match (&mut self.state, timer) {
+            (_, Timer::Heartbeat) => self.send_heartbeats(ctx),
+            (TaskState::Coordinator(coordinator), Timer::Retry(origin)) => coordinator.forward(origin, ctx),
+            (TaskState::Agent(agent), Timer::Supervise) => agent.supervise(ctx),
+            (TaskState::DbServer(server), Timer::Resend) => server.on_resend_timer(ctx),
+            (TaskState::DbServer(server), Timer::Poll) => server.poll_primary(ctx),
+            (TaskState::Scheduler(scheduler), Timer::Supervise) => scheduler.supervise(ctx),
+            _ => {}
+        }
+    }
+
+    fn on_request(&mut self, client: ClientId, id: RequestId, Request(operation): Request, ctx: &mut Ctx) {
+        match &mut self.state {
+            TaskState::Coordinator(coordinator) => coordinator.on_request(client, id, operation, ctx),
+            _ => ctx.reply(client, id, Response::Unavailable),
+        }
+    }
+
+    fn on_admin(&mut self, command: Admin, ctx: &mut Ctx) {
+        let config = self.cluster.config;
+        let message = Message::Operate { command };
+        match command {
+            // Swarm testing sends every command, whatever the settings.
+            _ if command.explain_missing_effect(&config).is_some() => {}
+            Admin::KillTask => self.stop(ctx),
+            Admin::Dump | Admin::Restore => self.deliver(ServerId(0), message, ctx),
+            _ => config.agent_ids().for_each(|agent| self.deliver(agent, message.clone(), ctx)),
+        }
+    }
+
+    fn on_durable(&mut self, _: Ticket, result: Result<(), DiskError>, _: &mut Ctx) {
+        // After a failed write, the content of the disk is unknown until a restart.
+        if result.is_err() {
+            self.state = TaskState::Broken;
+        }
+    }
+}
+
+impl Task {
+    fn deliver(&mut self, to: ServerId, message: Message, ctx: &mut Ctx) {
+        if to == self.id { self.on_message(to.node(), message, ctx) } else { ctx.send(to.node(), message) }
+    }
+
+    fn launch(&mut self, release: u32, ctx: &mut Ctx) {
+        let TaskState::Stopped(storage) = &mut self.state else { return };
+        (self.release, self.reboot_id) = (release, self.reboot_id + (1 << 24));
+        let config = &self.cluster.config;
+        let (role, cache) = (config.role_of(self.id), AgencyCache::new(config, self.id, self.reboot_id));
+        self.state = match (role, storage.take()) {
+            (_, Some(storage)) => {
+                TaskState::DbServer(Box::new(DbServer::start(cache, storage, release, ctx)))
+            }
+            (Role::Coordinator, _) => {
+                TaskState::Coordinator(Box::new(Coordinator::new(cache, &self.cluster)))
+            }
+            (Role::Agent, _) => TaskState::Agent(Box::new(Agent::new(config))),
+            _ => TaskState::Scheduler(Box::new(Scheduler::start(cache, ctx))),
+        };
+        if config.schedulers > 0 && role != Role::Scheduler {
+            ctx.observe(Event::Launched { role, release });
+        }
+        self.send_heartbeats(ctx);
+    }
+
+    fn stop(&mut self, ctx: &mut Ctx) {
+        self.state = match &mut self.state {
+            TaskState::DbServer(server) => {
+                server.shut_down(ctx);
+                TaskState::Stopped(Some(server.storage.clone()))
+            }
+            TaskState::Coordinator(_) | TaskState::Agent(_) => TaskState::Stopped(None),
+            TaskState::Stopped(_) | TaskState::Broken | TaskState::Scheduler(_) => return,
+        };
+    }
+
+    fn send_heartbeats(&self, ctx: &mut Ctx) {
+        let config = &self.cluster.config;
+        match &self.state {
+            TaskState::Broken => return,
+            TaskState::Agent(_) if config.schedulers == 0 => return,
+            TaskState::Coordinator(coordinator) => coordinator.cache.send_heartbeat(0, ctx),
+            TaskState::DbServer(server) => server.cache.send_heartbeat(server.list_lost_shards(), ctx),
+            TaskState::Scheduler(scheduler) => scheduler.cache.send_heartbeat(0, ctx),
+            TaskState::Agent(_) | TaskState::Stopped(_) => {}
+        }
+        if let Some(scheduler) = config.scheduler().filter(|scheduler| *scheduler != self.id) {
+            let is_running = !matches!(self.state, TaskState::Stopped(_));
+            ctx.send_now(scheduler.node(), Message::TaskStatus { is_running, release: self.release });
+        }
+        ctx.set_timer(Timer::Heartbeat, config.heartbeat_interval);
+    }
+
+    /// Returns the documents of a DB server.
+    pub(super) fn storage(&self) -> Option<&Storage> {
+        match &self.state {
+            TaskState::DbServer(server) => Some(&server.storage),
+            TaskState::Stopped(storage) => storage.as_ref(),
+            _ => None,
+        }
+    }
+}
