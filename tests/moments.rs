@@ -148,7 +148,11 @@ fn protocols_reach_all_their_moments() {
         assert!(!declared.is_empty(), "{} has no moments", section.name);
         let mut reached = BTreeSet::new();
         for seed in 0..400 {
-            let nodes = if name == "primary-secondary" { 6 } else { 5 };
+            let nodes = match name {
+                "primary-secondary" => 6,
+                "arangodb" => 8,
+                _ => 5,
+            };
             let text = format!(
                 "protocol = \"{name}\"\npreset = \"hunt\"\nnodes = {nodes}\n[swarm]\nmoments = 1.0\n"
             );

@@ -42,6 +42,8 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "sharded.server" => "5",
         "sharded.groups" | "sharded.replicas" | "sharded.shards" => "3",
         "sharded.max_queue" => "100",
+        // Heartbeats must be more frequent than the timeouts in the other examples.
+        "arangodb.heartbeat_interval" => "\"1s\"",
         "expect.sometimes" => "\"crashes\"",
         "contestant.name" => "\"today\"",
         "liveness.after" => "\"30s\"",

@@ -18,6 +18,7 @@ const EASY_BUGS: [&str; 6] = [
     "primary-secondary/forgets-followers",
     "abd/reads-without-write-back",
     "sharded/obeys-old-map",
+    "arangodb/keeps-old-following-term",
 ];
 
 impl Reference {
@@ -90,6 +91,9 @@ impl Reference {
         let Section { name, doc, keys } = entry.section;
         let is_topology = name.starts_with(TOPOLOGY.name);
         let (comment, header) = (format_toml_comment(doc), entry.header());
+        // If every role has a default size, the sum of the sizes is the number of nodes.
+        let roles: Vec<&Key> = protocol.section.keys.iter().filter(|key| key.kind.is_role()).collect();
+        let has_fixed_roles = !roles.is_empty() && roles.iter().all(|role| role.default.is_some());
         let mut text = match entry.repeats {
             _ if name.is_empty() => String::new(),
             SectionRepetition::Never if !is_topology => format!("{comment}{header}\n"),
@@ -105,6 +109,7 @@ impl Reference {
                 "protocol" => format!("protocol = \"{}\"\n", protocol.name),
                 "description" => format!("description = \"A scenario of {}.\"\n", protocol.name),
                 "seed" => "seed = 1\n".to_owned(),
+                "nodes" if has_fixed_roles => format_toml_comment(&default),
                 "duration" | "nodes" => default + "\n",
                 // The example value of `extends` names a file that does not exist.
                 "extends" => format_toml_comment(&example),
