@@ -30,6 +30,10 @@ impl<'a> Reported<'a> {
     }
 }
 
+/// These invariants relate two roles. For example, a supervisor reports the in-sync set, and a replica the commit.
+const ACROSS_ROLES: &[&str] =
+    &["in-sync-completeness", "one-shard-leader", "current-has-writes", "secondary-matches-primary"];
+
 /// `later` is the index of the violating observation, and `detail` is the text of the violation.
 pub(super) fn find_clashing_observation(
     recording: &Recording,
@@ -58,6 +62,8 @@ pub(super) fn find_clashing_observation(
             earlier.text.group() == violating.text.group() && clashes(invariant, &words, earlier, violating)
         })
     });
+    let candidates = (0..later).filter(|index| ACROSS_ROLES.contains(&invariant) || is_in_same_group(index));
+    let mut matching = candidates.filter(|&index| clashes(invariant, &words, report(index), violating));
     // After a restart, a node repeats its observations. The first one has the cause.
     let exact = if is_about_latest_state(invariant, &words, violating) {
         matching.next_back()
@@ -76,7 +82,7 @@ fn is_about_latest_state(invariant: &str, words: &[&str], later: Reported) -> bo
         "single-owner" | "map-consistency" | "queue-limit" => true,
         "leader-completeness" | "in-sync-completeness" => later.is(&["Committed"]),
         "state-machine-safety" => words.contains(&"right"),
-        _ => false,
+        _ => SHARD_INVARIANTS.contains(&invariant),
     }
 }
 
@@ -166,6 +172,39 @@ fn clashes(invariant: &str, words: &[&str], earlier: Reported, later: Reported) 
         "patient-failover" => {
             is_same_node && (earlier.is(&["Supervises"]) || earlier.is(&["Heard"]) && same("node"))
         }
+        _ => clashes_in_sharded_cluster(invariant, earlier, later),
+    }
+}
+
+const SHARD_INVARIANTS: &[&str] = &[
+    "one-shard-leader",
+    "current-has-writes",
+    "plan-preconditions",
+    "no-deposed-reads",
+    "no-needless-drop",
+    "good-needs-heartbeat",
+    "secondary-matches-primary",
+    "isolation-limit",
+];
+
+fn clashes_in_sharded_cluster(invariant: &str, earlier: Reported, later: Reported) -> bool {
+    let same = |name| earlier.field(name) == later.field(name);
+    let is_own = |names: &[&str]| earlier.node == later.node && earlier.is(names);
+    let updates = |entry: &str| {
+        let updates = earlier.text.0.split_once("updates: ").filter(|_| earlier.is(&["Transacted"]));
+        let shard = later.field("shard").map_or(String::new(), |shard| format!("{shard},"));
+        updates.is_some_and(|(_, updates)| updates.contains(&format!("{entry}({shard}")))
+    };
+    match invariant {
+        "one-shard-leader" | "plan-preconditions" => updates("Plan"),
+        "current-has-writes" if later.is(&["Acknowledged"]) => updates("Current"),
+        "current-has-writes" => earlier.is(&["Acknowledged"]) && (same("shard") || later.is(&["Transacted"])),
+        "no-deposed-reads" => is_own(&["Deposed"]) && same("shard"),
+        "no-needless-drop" if later.is(&["Transacted"]) => updates("Current"),
+        "no-needless-drop" => is_own(&["Follows", "Loaded"]) && same("shard"),
+        "good-needs-heartbeat" => is_own(&["Supervises"]),
+        "secondary-matches-primary" => earlier.is(&["Logged"]) && same("index"),
+        "isolation-limit" => is_own(&["ReachedAgency"]),
         _ => false,
     }
 }
