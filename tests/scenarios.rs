@@ -10,6 +10,7 @@ use atropos::base::keys::BugSwitch;
 use atropos::base::{Seed, SimDuration, SimTime};
 use atropos::check::Verdict;
 use atropos::protocols::{abd, multi_paxos, paxos, raft, sharded};
+use atropos::protocols::{abd, arangodb, multi_paxos, paxos, raft};
 use atropos::registry;
 use atropos::run::{TraceLine, Watcher};
 use atropos::scenario::{Scenario, Source, read};
@@ -18,6 +19,8 @@ use atropos::scenario::{Scenario, Source, read};
 const CANARIES: [&str; 2] = ["canary/", "bugs/"];
 /// Folder of scenarios in which some contestants lose writes.
 const LOSSES: &str = "losses/";
+/// Folder of scenarios that `tests/arangodb.rs` runs. Some of them lose writes.
+const ARANGODB: &str = "arangodb/";
 
 /// All shipped scenarios, with their names.
 fn all() -> Vec<(String, Scenario)> {
@@ -35,7 +38,7 @@ fn every_scenario_parses_and_has_a_description() {
         let fatal = scenario.expect.as_ref().is_some_and(|expect| expect.verdict == "invalid");
         let must_fail = !scenario.bugs.is_empty() || fatal;
         let is_canary = CANARIES.iter().any(|folder| name.starts_with(folder));
-        let may_lose = name.starts_with(LOSSES);
+        let may_lose = name.starts_with(LOSSES) || name.starts_with(ARANGODB);
         assert!(
             may_lose || is_canary == must_fail,
             "{name}: must be a canary exactly if it has bugs or expects `invalid`"
@@ -56,6 +59,7 @@ fn every_scenario_except_canaries_passes_its_checks() {
         if CANARIES
             .iter()
             .chain(&["faults/", "papers/", LOSSES, "compare/heartbeats"])
+            .chain(&["faults/", "papers/", LOSSES, ARANGODB])
             .any(|folder| name.starts_with(folder))
         {
             continue;
@@ -209,6 +213,8 @@ fn each_sharded_bug_is_detected_by_10_percent_of_seeds() {
     for (bug, caught) in count_detections("sharded", sharded::BUGS, 100, 0..100) {
         assert!(caught >= 10, "{bug}: caught by {caught} of 100 seeds");
     }
+fn each_arangodb_bug_is_detected_by_its_scenario() {
+    count_detections("arangodb", arangodb::BUGS, 4, 0..0);
 }
 
 #[test]

@@ -335,10 +335,12 @@ impl Leadership {
     /// Answers the requests that all required followers have, and brings Current up to date.
     fn advance(&mut self, ctx: &mut Ctx) {
         self.committed_tick = self.committed_tick.max(self.find_replicated_tick());
-        while let Some(pending) = self.pending.pop_front_if(|pending| pending.tick <= self.committed_tick) {
+        let committed = self.pending.partition_point(|pending| pending.tick <= self.committed_tick);
+        let epoch = self.epoch();
+        for pending in self.pending.drain(..committed) {
             let PendingRequest { tick, coordinator, origin, id, result, overwritten } = pending;
             for (key, _) in overwritten {
-                ctx.observe(Event::Acknowledged { shard: self.shard, key, revision: (self.epoch(), tick) });
+                ctx.observe(Event::Acknowledged { shard: self.shard, key, revision: (epoch, tick) });
             }
             ctx.send(coordinator.node(), Message::ShardResponse { origin, id, result });
         }

@@ -140,7 +140,7 @@ impl Monitor<Event> for ClusterMonitor {
             Event::Loaded { shard, .. } => self.check_candidates(at, shard, 0..=u32::MAX),
             Event::TookOver { shard, .. } => self.on_takeover(at, server, shard),
             Event::Accepted { shard, version, clock } => {
-                self.check_writer(at, server, (shard, version), clock)
+                self.check_writer(at, server, (shard, version), clock);
             }
             _ => self.check_against_own_history(at, server, event),
         }
@@ -204,7 +204,7 @@ impl ClusterMonitor {
                 own.heartbeats.insert(server);
             }
             Event::LostDisk => {
-                self.shards.iter_mut().for_each(|shard| shard.without_disk = shard.without_disk.with(server))
+                self.shards.iter_mut().for_each(|shard| shard.without_disk = shard.without_disk.with(server));
             }
             Event::Loaded { shard, ref revisions } => {
                 self.shards[shard].stored.insert(server, revisions.clone());
@@ -217,7 +217,7 @@ impl ClusterMonitor {
                 *latest = revision.max(*latest);
             }
             Event::Dropped { shard, server } => {
-                self.shards[shard].dropped = self.shards[shard].dropped.with(server)
+                self.shards[shard].dropped = self.shards[shard].dropped.with(server);
             }
             Event::Deposed { shard, term } => {
                 own.deposed_terms.insert(shard, term);
@@ -351,10 +351,10 @@ impl ClusterMonitor {
         for update in &transaction.updates {
             match *update {
                 Entry::Plan(shard, plan) if plan != before.plans[shard] => {
-                    self.on_new_plan(at, shard, &before)
+                    self.on_new_plan(at, shard, &before);
                 }
                 Entry::Current(shard, current) => {
-                    self.on_new_current(at, shard, before.currents[shard], current)
+                    self.on_new_current(at, shard, before.currents[shard], current);
                 }
                 Entry::Health(_, health) => self.count("servers_failed", health == Health::Failed),
                 Entry::Server(server, record) => {

@@ -264,7 +264,7 @@ impl<G: Consensus> Node<G> {
             for transaction in std::mem::take(&mut agent.proposals) {
                 let request = LogRequest::Propose(transaction);
                 self.run_consensus(ctx, |consensus, ctx| {
-                    consensus.on_request(ClientId(0), RequestId(0), request, ctx)
+                    consensus.on_request(ClientId(0), RequestId(0), request, ctx);
                 });
             }
             for timer in std::mem::take(&mut self.delayed_timers) {
