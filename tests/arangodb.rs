@@ -174,6 +174,21 @@ fn other_scenarios_have_their_expected_verdict() {
 }
 
 #[test]
+fn only_asynchronous_replication_loses_writes() {
+    let run_contestants = |name| {
+        let contestants = shipped::contestants(name, &[]);
+        let runs: Vec<Outcome> =
+            contestants.iter().map(|one| registry::run(&one.scenario, Seed(0), &mut ())).collect();
+        assert!(runs.iter().all(|run| run.verdict == Verdict::Valid), "{name}");
+        runs
+    };
+    assert_eq!(run_contestants("compare/arangodb-deployments").len(), 3);
+    let has_loss = |run: &Outcome| run.measures.durability.as_ref().unwrap().found.unwrap().lost > 0;
+    let losses: Vec<bool> = run_contestants("compare/arangodb-replication").iter().map(has_loss).collect();
+    assert_eq!(losses, [false, true]);
+}
+
+#[test]
 fn cleaned_out_server_stops_without_a_failover() {
     for run in run_seeds("clean-out", 2) {
         let counters =

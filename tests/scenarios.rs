@@ -19,8 +19,8 @@ use atropos::scenario::{Scenario, Source, read};
 const CANARIES: [&str; 2] = ["canary/", "bugs/"];
 /// Folder of scenarios in which some contestants lose writes.
 const LOSSES: &str = "losses/";
-/// Folder of scenarios that `tests/arangodb.rs` runs. Some of them lose writes.
-const ARANGODB: &str = "arangodb/";
+/// `tests/arangodb.rs` runs these scenarios at their full length. Some of them lose writes.
+const ARANGODB: [&str; 2] = ["arangodb/", "compare/arangodb-"];
 
 /// All shipped scenarios, with their names.
 fn all() -> Vec<(String, Scenario)> {
@@ -38,7 +38,7 @@ fn every_scenario_parses_and_has_a_description() {
         let fatal = scenario.expect.as_ref().is_some_and(|expect| expect.verdict == "invalid");
         let must_fail = !scenario.bugs.is_empty() || fatal;
         let is_canary = CANARIES.iter().any(|folder| name.starts_with(folder));
-        let may_lose = name.starts_with(LOSSES) || name.starts_with(ARANGODB);
+        let may_lose = name.starts_with(LOSSES) || name.starts_with(ARANGODB[0]);
         assert!(
             may_lose || is_canary == must_fail,
             "{name}: must be a canary exactly if it has bugs or expects `invalid`"
@@ -60,6 +60,8 @@ fn every_scenario_except_canaries_passes_its_checks() {
             .iter()
             .chain(&["faults/", "papers/", LOSSES, "compare/heartbeats"])
             .chain(&["faults/", "papers/", LOSSES, ARANGODB])
+            .chain(&["faults/", "papers/", LOSSES])
+            .chain(&ARANGODB)
             .any(|folder| name.starts_with(folder))
         {
             continue;
