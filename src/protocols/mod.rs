@@ -6,6 +6,7 @@
 
 pub mod abd;
 pub mod arangodb;
+pub mod aerospike;
 pub mod kv_log;
 pub mod kv_service;
 mod member_commands;
@@ -42,6 +43,7 @@ pub const PROTOCOLS: &[Protocol] = &[
         run::CHECKS
     ]),
     arangodb::define_protocol::<raft::Raft<arangodb::AgencyStore>>(),
+    aerospike::PROTOCOL,
 ];
 
 /// Returns a duration of `count` milliseconds, which swarm testing can select for a scenario key.

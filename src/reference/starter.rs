@@ -19,6 +19,7 @@ const EASY_BUGS: [&str; 6] = [
     "abd/reads-without-write-back",
     "sharded/obeys-old-map",
     "arangodb/keeps-old-following-term",
+    "aerospike/ignores-roster",
 ];
 
 impl Reference {

@@ -1,0 +1,95 @@
+//! Backs up and restores all records while clients write, like `asbackup` and `asrestore`.
+//!
+//! A backup scans one partition after another, so it shows no single point in time. A restore writes one record
+//! after another, and the history contains these writes.
+
+use std::collections::VecDeque;
+
+use super::client::{BACKUP, ClientCtx, Router};
+use super::config::Config;
+use super::layout::Layout;
+use super::message::{Command, Response};
+use crate::base::{NodeId, SimDuration, SimTime};
+use crate::history::{Event, Function, Kind, Value};
+use crate::process::RequestId;
+use crate::workload::{Answer, WorkloadConfig};
+
+pub(super) struct BackupTool {
+    /// The scans of the remaining partitions, followed by the writes of the scanned records.
+    commands: VecDeque<Command>,
+    is_pending: bool,
+    requests: u64,
+    restore_at: Option<SimTime>,
+    timeout: SimDuration,
+    retry: SimDuration,
+    clients: u64,
+}
+
+impl BackupTool {
+    /// No workload has so many concurrent operations.
+    pub(super) const LANE: u32 = (1 << 24) - 1;
+
+    pub(super) fn new(config: Config, layout: &Layout, workload: &WorkloadConfig) -> Self {
+        BackupTool {
+            commands: layout.partitions.iter().copied().map(Command::Scan).collect(),
+            is_pending: false,
+            requests: 0,
+            restore_at: config.restore_at.map(|at| SimTime::ZERO + at),
+            timeout: workload.timeout,
+            retry: workload.retry,
+            clients: workload.clients.into(),
+        }
+    }
+
+    /// Gives up the pending command, if any, and sends the first remaining command.
+    pub(super) fn on_timer(&mut self, router: &mut Router, ctx: &mut ClientCtx) {
+        self.end_request(Kind::Info, ctx);
+        let Some(&command) = self.commands.front() else { return };
+        if command.is_write() {
+            let Some(start) = self.restore_at else { return };
+            if ctx.now() < start {
+                return ctx.set_timer(BACKUP, start.since(ctx.now()));
+            }
+        }
+        (self.is_pending, self.requests) = (true, self.requests + 1);
+        self.record(Kind::Invoke, ctx);
+        router.send(NodeId(0), RequestId::from_lane_and_number(Self::LANE, self.requests), command, ctx);
+        ctx.set_timer(BACKUP, self.timeout);
+    }
+
+    pub(super) fn on_response(&mut self, response: Response, router: &mut Router, ctx: &mut ClientCtx) {
+        if !self.is_pending {
+            return;
+        }
+        match response {
+            Response::Scanned(records) => {
+                self.is_pending = false;
+                self.commands.extend(records.iter().filter_map(|&(key, record)| {
+                    Some(Command::Restore { key, value: record.value?, generation: record.generation })
+                }));
+            }
+            Response::Done(Answer::Written) => self.end_request(Kind::Ok, ctx),
+            Response::Done(_) => self.end_request(Kind::Fail, ctx),
+            _ => {
+                self.end_request(Kind::Info, ctx);
+                return ctx.set_timer(BACKUP, self.retry);
+            }
+        }
+        self.commands.pop_front();
+        self.on_timer(router, ctx);
+    }
+
+    fn end_request(&mut self, kind: Kind, ctx: &mut ClientCtx) {
+        if std::mem::take(&mut self.is_pending) {
+            self.record(kind, ctx);
+        }
+    }
+
+    fn record(&self, kind: Kind, ctx: &mut ClientCtx) {
+        let Some(&Command::Restore { key, value, .. }) = self.commands.front() else { return };
+        // The process numbers of the first client are multiples of the number of clients, and stay below 2^32.
+        let process = ((1 << 32) + self.requests) * self.clients;
+        let (key, value, time) = (Some(Value::Int(key.into())), Value::Int(value), Some(ctx.now()));
+        ctx.record(Event { process, kind, f: Function::Write, key, value, time });
+    }
+}

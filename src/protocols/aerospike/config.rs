@@ -1,0 +1,296 @@
+//! The scenario keys of Aerospike, their validation, and the planted bugs.
+
+use super::moments;
+use super::node_set::NodeSet;
+use crate::base::SimDuration;
+use crate::base::keys::{Key, KeyKind, KeyProblem, Section, Variation, VariedValue, choices, settings};
+use crate::concat_slices;
+use crate::faults::ToleratedFaults;
+use crate::protocols::ms;
+use crate::protocols::planted_bugs::planted_bugs;
+use crate::protocols::setting_problems::check_node_count;
+
+pub(super) const SECTION: Section = Section {
+    name: "aerospike",
+    doc: "Settings of an Aerospike cluster with one namespace, and of its clients. The roster contains all \
+          nodes. `[[node_settings]]` cannot change `mode`, `replication_factor`, `racks`, `all_partitions` and \
+          `conflict_resolution`.",
+    keys: concat_slices![Config::KEYS, &[Key::moments(moments::ALL)]],
+};
+
+choices! {
+    /// The behaviour of the cluster during a split.
+    pub(super) enum Mode {
+        /// Strong consistency: at most one side serves a partition.
+        Consistent = "sc",
+        /// Every side serves all partitions.
+        Available = "ap",
+    }
+}
+
+choices! {
+    /// Selects one of two versions of a record in AP.
+    pub(super) enum ConflictResolution {
+        /// The version with more writes wins.
+        Generation = "generation",
+        /// The version with the later time on the clock of its master wins.
+        LastUpdateTime = "last-update-time",
+    }
+}
+
+choices! {
+    /// The replicas that store a write before the master responds in AP.
+    pub(super) enum CommitLevel {
+        /// All replicas.
+        All = "all",
+        /// Only the master.
+        Master = "master",
+    }
+}
+
+choices! {
+    /// The nodes that take part in a read in AP.
+    pub(super) enum ReadModeAp {
+        /// Only the master.
+        One = "one",
+        /// The master and all duplicates.
+        All = "all",
+    }
+}
+
+choices! {
+    /// The guarantee of a read in SC.
+    pub(super) enum ReadModeSc {
+        /// All replicas confirm the regime of the master.
+        Linearize = "linearize",
+        /// The master responds alone.
+        Session = "session",
+    }
+}
+
+choices! {
+    /// The records that a restore overwrites.
+    pub(super) enum RestorePolicy {
+        /// Records with a lower generation than in the backup.
+        Generation = "generation",
+        /// All records.
+        NoGeneration = "no-generation",
+        /// No existing record.
+        Unique = "unique",
+    }
+}
+
+const HOUR: SimDuration = SimDuration::from_secs(3_600);
+const INTERVAL: KeyKind = KeyKind::Duration { min: SimDuration::from_ms(10), max: HOUR };
+const DELAY: KeyKind = KeyKind::Duration { min: SimDuration::ZERO, max: SimDuration::from_secs(1_000_000) };
+
+settings! {
+    /// The settings of a node and of the clients.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub(super) struct Config {
+        /// Number of nodes in the roster.
+        pub(super) nodes: u32 => nodes;
+        /// With "sc" (strong consistency), at most one side of a split serves a partition. With "ap", every
+        /// side serves all partitions, and a merge discards conflicting writes.
+        pub(super) mode: Mode = "sc";
+        /// Number of replicas of each partition, including the master. The default is 2, or 1 with a single
+        /// node.
+        pub(super) replication_factor: u32 = nodes.min(2), KeyKind::count(1..=128, "replicas");
+        /// Number of racks. Node i is in rack i modulo `racks`. The replicas of a partition are in different
+        /// racks if possible.
+        pub(super) racks: u32 = 1, KeyKind::count(1..=128, "racks");
+        /// If true, the nodes balance and migrate all 4,096 partitions. If false, they skip the partitions
+        /// that contain no key of the clients, which makes runs faster and migrations shorter.
+        pub(super) all_partitions: bool = false;
+        /// Interval between the heartbeats of a node. All other timeouts of a node are rounded up to half of
+        /// this interval.
+        pub(super) heartbeat_interval: SimDuration = "150ms", INTERVAL;
+        /// Number of missed heartbeats after which a node counts as failed.
+        pub(super) heartbeat_timeout: u64 = 10, KeyKind::count(3..=1_000, "heartbeats");
+        /// Time after which a master gives up a transaction. A write is then in doubt.
+        pub(super) transaction_timeout: SimDuration = "1s", KeyKind::TIMEOUT;
+        /// If true, a node syncs each record before it acknowledges the record. If false, a crash loses the
+        /// records since the last flush, and SC does not trust the restarted node.
+        pub(super) commit_to_device: bool = true;
+        /// Interval at which a node writes its records to the disk, if `commit_to_device` is false.
+        pub(super) flush_interval: SimDuration = "1s", KeyKind::TIMEOUT;
+        /// In AP, selects the version of a record that survives a merge: the one with the higher
+        /// "generation", or the one with the later "last-update-time".
+        pub(super) conflict_resolution: ConflictResolution = "generation";
+        /// In AP, the master responds to a write after "all" replicas have stored it, or after only the
+        /// "master" has.
+        pub(super) commit_level: CommitLevel = "all";
+        /// In AP, a read uses the master's record ("one"), or first asks "all" duplicates.
+        pub(super) read_mode_ap: ReadModeAp = "one";
+        /// In SC, "linearize" makes the replicas confirm the master's regime for each read. With "session",
+        /// a replaced master can return stale values.
+        pub(super) read_mode_sc: ReadModeSc = "linearize";
+        /// Maximum number of partitions that a node sends at the same time.
+        pub(super) migrate_threads: usize = 1, KeyKind::count(1..=100, "migrations");
+        /// Maximum number of partitions that a node receives at the same time.
+        pub(super) migrate_max_incoming: usize = 4, KeyKind::count(1..=256, "migrations");
+        /// Time from a rebalance to the first migration to a node that only substitutes for a missing
+        /// replica. In AP, the delay applies to every node without data of the partition.
+        pub(super) migrate_fill_delay: SimDuration = "0s", DELAY;
+        /// Rate of one migration.
+        pub(super) migrate_rate: u64 = 50_000_000, KeyKind::count(1_000..=1_000_000_000_000, "bytes per second");
+        /// Size of a record in a migration.
+        pub(super) record_size: u64 = 1_000, KeyKind::count(1..=8_388_608, "bytes");
+        /// Number of further records in each partition, which clients never use. These records only make
+        /// migrations longer.
+        pub(super) cold_records: u64 = 0, KeyKind::count(0..=1_000_000_000, "records");
+        /// Interval at which a client asks every node for changes of the partition map.
+        pub(super) tend_interval: SimDuration = "1s", INTERVAL;
+        /// Clients replace about one of so many writes with a durable delete. With 0, clients delete nothing.
+        pub(super) delete_one_in: u64 = 0, KeyKind::count(0..=1_000_000, "writes");
+        /// Time at which the first client starts a backup. By default, there is no backup.
+        pub(super) backup_at: Option<SimDuration> = None, DELAY;
+        /// Time at which the first client restores the backup, or later if the backup is still running. By
+        /// default, there is no restore.
+        pub(super) restore_at: Option<SimDuration> = None, DELAY;
+        /// A restore overwrites records with a lower "generation" than in the backup, all records
+        /// ("no-generation"), or no existing record ("unique").
+        pub(super) restore_policy: RestorePolicy = "generation";
+        /// The enabled planted bugs.
+        pub(super) bugs: AerospikeBugs => AerospikeBugs::from_names(bugs);
+    }
+    pub(super) fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self;
+}
+
+/// An Aerospike node aborts on a disk error, and the model has no damaged records.
+pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
+    .without_fault("fail_sync")
+    .without_fault("full_disk")
+    .without_fault("bit_rot")
+    .names();
+
+/// A node resends an unanswered message after so many ticks. Resending replaces the TCP connections.
+pub(super) const RESEND_TICKS: u64 = 2;
+
+impl Config {
+    pub(super) fn is_consistent(&self) -> bool {
+        self.mode == Mode::Consistent
+    }
+
+    pub(super) fn has_bug(&self, bug: Bug) -> bool {
+        self.bugs.has_bug(bug)
+    }
+
+    /// Nodes count ticks instead of reading their clocks, because Aerospike's timeouts use a monotonic clock.
+    pub(super) fn tick(&self) -> SimDuration {
+        SimDuration::from_ns(self.heartbeat_interval.as_ns() / 2)
+    }
+
+    pub(super) fn count_ticks(&self, duration: SimDuration) -> u64 {
+        duration.as_ns().div_ceil(self.tick().as_ns())
+    }
+
+    pub(super) fn node_timeout(&self) -> SimDuration {
+        self.heartbeat_interval * self.heartbeat_timeout
+    }
+
+    /// The interval between decisions about the members (`clustering.c`). Aerospike assumes a latency of 5 ms.
+    pub(super) fn quantum(&self) -> SimDuration {
+        let detection = self.node_timeout() + (self.heartbeat_interval + SimDuration::from_ms(5)) * 2;
+        detection.min(SimDuration::from_secs(5).max(self.heartbeat_interval * 2))
+    }
+
+    /// Takes the settings that all nodes must share from `cluster`.
+    pub(super) fn with_shared_settings(self, cluster: &Config) -> Self {
+        let Config { mode, replication_factor, racks, all_partitions, conflict_resolution, .. } = *cluster;
+        Config { mode, replication_factor, racks, all_partitions, conflict_resolution, ..self }
+    }
+
+    pub(super) fn problems(&self) -> Vec<KeyProblem> {
+        let Config { nodes, replication_factor, racks, .. } = *self;
+        let mut problems = Vec::from_iter(check_node_count(nodes, NodeSet::CAPACITY));
+        for (key, count, noun) in
+            [("replication_factor", replication_factor, "replicas"), ("racks", racks, "racks")]
+        {
+            if count > nodes {
+                let message = format!("{count} {noun} need at least {count} nodes, but there are {nodes}");
+                problems.push(KeyProblem::new(key, message).conflicting_with("nodes"));
+            }
+        }
+        if self.is_consistent() && self.commit_level == CommitLevel::Master {
+            let message = "strong consistency always waits for all replicas: set `mode = \"ap\"`";
+            problems.push(KeyProblem::new("commit_level", message).conflicting_with("mode"));
+        }
+        if self.restore_at.is_some_and(|restore| self.backup_at.is_none_or(|backup| backup > restore)) {
+            problems
+                .push(KeyProblem::new("restore_at", "a restore needs a backup: set an earlier `backup_at`"));
+        }
+        problems
+    }
+}
+
+pub(super) const VARIATIONS: &[Variation] = &[
+    Variation::new(
+        "replication_factor",
+        &[VariedValue::Count(1), VariedValue::Count(3), VariedValue::Count(3)],
+    ),
+    Variation::new("racks", &[VariedValue::Count(2), VariedValue::Count(3)]),
+    Variation::new("heartbeat_interval", &[ms(20), ms(50)]),
+    Variation::new("migrate_threads", &[VariedValue::Count(4)]),
+    Variation::new("migrate_max_incoming", &[VariedValue::Count(1)]),
+    Variation::new("migrate_fill_delay", &[ms(500)]),
+    Variation::new("cold_records", &[VariedValue::Count(1_000), VariedValue::Count(20_000)]),
+    Variation::new("conflict_resolution", &[VariedValue::Word("last-update-time")]),
+    Variation::new("commit_level", &[VariedValue::Word("master")]),
+    Variation::new("read_mode_ap", &[VariedValue::Word("all")]),
+    // The command `revive` accepts the loss of unflushed records.
+    Variation { unless: &["admin"], ..Variation::new("commit_to_device", &[VariedValue::Flag(false)]) },
+];
+
+planted_bugs! {
+    AerospikeBugs {
+        /// In SC, every side of a split serves all partitions, as in AP.
+        IgnoresRoster = "aerospike/ignores-roster",
+        /// In SC, a node counts as a full replica before its migration has finished.
+        TrustsPartialReplica = "aerospike/trusts-partial-replica",
+        /// A delete writes no tombstone to the disk, so a restart brings the record back.
+        DeletesWithoutTombstone = "aerospike/deletes-without-tombstone",
+        /// A master reports a definite failure for a write that it has already sent to the replicas.
+        FailsWriteInDoubt = "aerospike/fails-write-in-doubt",
+        /// SC trusts a node that crashed with unflushed records.
+        TrustsUnflushedNode = "aerospike/trusts-unflushed-node",
+        /// In SC, update times that differ by more than 27 s take precedence over regimes. A master that
+        /// resumes after a long pause can then overwrite committed writes.
+        LongPauseBeatsRegime = "aerospike/long-pause-beats-regime",
+        /// A migration skips a recently written record, even if the replicas have not acknowledged the write.
+        SkipsUnreplicatedRecord = "aerospike/skips-unreplicated-record",
+        /// A migration marks an unreplicated record as replicated.
+        MigratesAsReplicated = "aerospike/migrates-as-replicated",
+        /// A replica accepts writes from the master of an earlier cluster.
+        AcceptsOldRegime = "aerospike/accepts-old-regime",
+        /// If clock skew prevents the re-replication of a record, the record blocks its partition forever.
+        StaysReReplicating = "aerospike/stays-re-replicating",
+        /// The skew check includes joining nodes, whose hybrid clocks have not caught up with the cluster.
+        CountsSkewOfOrphans = "aerospike/counts-skew-of-orphans",
+        /// A client keeps its regimes after the cluster has lost them, and ignores all new masters.
+        KeepsLostRegime = "aerospike/keeps-lost-regime",
+        /// SC trusts a node that has lost its disk.
+        TrustsEmptyDisk = "aerospike/trusts-empty-disk",
+        /// A client reports a write that timed out as failed.
+        OmitsInDoubtFlag = "aerospike/omits-in-doubt-flag",
+        /// In AP, a master responds without sending the write to the replicas.
+        SkipsReplication = "aerospike/skips-replication",
+        /// A migration overwrites newer records.
+        MigrationOverwrites = "aerospike/migration-overwrites",
+        /// After a handover, the final master keeps the regime of the acting master.
+        HandoverKeepsRegime = "aerospike/handover-keeps-regime",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::keys::Settings;
+
+    #[test]
+    fn default_timers_match_the_server() {
+        let config = Config::from_settings(&Settings::default(), 5, &[]);
+        let timers = [config.tick(), config.node_timeout(), config.quantum()];
+        assert_eq!(timers, [75, 1_500, 1_810].map(SimDuration::from_ms));
+    }
+}

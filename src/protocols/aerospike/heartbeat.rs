@@ -1,0 +1,100 @@
+//! Heartbeats between all pairs of nodes, the hybrid logical clock, and the measurement of clock skew.
+
+use super::config::{Bug, Config};
+use super::message::{Broadcast, Cluster, Message, Pulse, Serial};
+use super::node::Ctx;
+use super::node_set::NodeSet;
+use crate::base::{NodeId, SimDuration, SimTime};
+
+pub(super) struct Heartbeats {
+    /// The latest heartbeat of each node, and the tick of its arrival.
+    latest: Vec<(Broadcast<Pulse>, u64)>,
+    /// This node, and the nodes whose latest heartbeat has not expired.
+    adjacent: NodeSet,
+    hybrid_clock: SimTime,
+}
+
+impl Heartbeats {
+    /// The members of `cluster` count as adjacent until their first heartbeats are overdue.
+    pub(super) fn new(config: &Config, id: NodeId, cluster: Cluster) -> Self {
+        let pulse = Pulse { cluster, adjacent: cluster.members, ..Pulse::default() };
+        let latest = vec![(Broadcast::new(pulse), 0); config.nodes as usize];
+        Heartbeats { latest, adjacent: cluster.members.with(id), hybrid_clock: SimTime::ZERO }
+    }
+
+    /// Expires the silent nodes, and sends a heartbeat to every node. `serial` contains the current tick.
+    pub(super) fn send_pulses(&mut self, config: &Config, serial: Serial, cluster: Cluster, ctx: &mut Ctx) {
+        let (id, now, timeout) = (ctx.id(), ctx.now(), config.count_ticks(config.node_timeout()));
+        let is_alive = |node: NodeId| serial.1 - self.latest[node.index()].1 <= timeout;
+        self.adjacent = self.adjacent.filter(is_alive).with(id);
+        let hybrid_clock = self.read_hybrid_clock(now);
+        let clock_lag = hybrid_clock.since(now);
+        let pulse =
+            Broadcast::new(Pulse { serial, cluster, adjacent: self.adjacent, hybrid_clock, clock_lag });
+        self.latest[id.index()] = (pulse.clone(), serial.1);
+        for node in (0..config.nodes).map(NodeId).filter(|node| *node != id) {
+            ctx.send_now(node, Message::Pulse(pulse.clone()));
+        }
+    }
+
+    #[inline]
+    pub(super) fn on_pulse(&mut self, from: NodeId, pulse: Broadcast<Pulse>, tick: u64, merges_clock: bool) {
+        if merges_clock {
+            self.merge_hybrid_clock(pulse.hybrid_clock);
+        }
+        let latest = &mut self.latest[from.index()];
+        if pulse.serial > latest.0.serial {
+            *latest = (pulse, tick);
+            self.adjacent = self.adjacent.with(from);
+        }
+    }
+
+    pub(super) fn merge_hybrid_clock(&mut self, other: SimTime) {
+        self.hybrid_clock = self.hybrid_clock.max(other);
+    }
+
+    pub(super) fn read_hybrid_clock(&mut self, now: SimTime) -> SimTime {
+        self.hybrid_clock = now.max(self.hybrid_clock + SimDuration::from_ns(1));
+        self.hybrid_clock
+    }
+
+    /// The other nodes that exchange heartbeats with `id` in both directions.
+    pub(super) fn list_neighbours(&self, id: NodeId) -> NodeSet {
+        self.adjacent.without(id).filter(|node| self.pulse_of(node).adjacent.contains(id))
+    }
+
+    pub(super) fn pulse_of(&self, node: NodeId) -> &Pulse {
+        &self.latest[node.index()].0
+    }
+
+    /// Evicts the nodes with the most broken links until all remaining nodes are connected. `id` stays.
+    pub(super) fn find_clique(&self, id: NodeId, mut nodes: NodeSet) -> NodeSet {
+        let adjacent = |node: NodeId| if node == id { self.adjacent } else { self.pulse_of(node).adjacent };
+        while !nodes.iter().all(|node| adjacent(node).contains_all(nodes)) {
+            let count_links = |node: &NodeId| {
+                (nodes & adjacent(*node)).filter(|other| adjacent(other).contains(*node)).len()
+            };
+            let Some(worst) = nodes.without(id).iter().min_by_key(count_links) else { break };
+            nodes = nodes.without(worst);
+        }
+        nodes
+    }
+
+    /// Adds the joiners that are connected to all members. A node that has just started knows only some of its
+    /// neighbours, and must not displace a member.
+    pub(super) fn admit(&self, id: NodeId, members: NodeSet, joiners: NodeSet) -> NodeSet {
+        joiners.iter().fold(members, |members, joiner| {
+            let larger = members.with(joiner);
+            if self.find_clique(id, larger) == larger { larger } else { members }
+        })
+    }
+
+    /// All hybrid clocks follow the fastest wall clock, so their lags differ by the skew (`skew_monitor.c`).
+    pub(super) fn measure_skew(&self, config: &Config, cluster: Cluster) -> SimDuration {
+        let is_member =
+            |node: NodeId| cluster.members.contains(node) && self.pulse_of(node).cluster != Cluster::ORPHAN;
+        let nodes = self.adjacent.filter(|node| is_member(node) || config.has_bug(Bug::CountsSkewOfOrphans));
+        let lags = || nodes.iter().map(|node| self.pulse_of(node).clock_lag);
+        lags().max().unwrap_or_default() - lags().min().unwrap_or_default()
+    }
+}

@@ -1,0 +1,36 @@
+//! Aerospike spreads records over 4,096 partitions, each with a master and further replicas. A cluster is
+//! either available on both sides of a split (AP), or strongly consistent (SC).
+//!
+//! ```text
+//! heartbeat ─▶ clustering ─▶ exchange ─▶ balance ─▶ migration
+//! adjacency    members       versions    masters    records
+//! ```
+//!
+//! Meanwhile `transaction` serves the requests of `client` and `backup`.
+//!
+//! Clustering and AP follow `as/src/fabric` and `as/src/transaction` of github.com/aerospike/aerospike-server
+//! (8.1). The code of SC is not public, so SC follows the documented rules. `docs/systems/aerospike.md` lists
+//! the differences.
+
+mod backup;
+mod balance;
+mod client;
+mod clustering;
+mod config;
+mod exchange;
+mod heartbeat;
+mod layout;
+mod message;
+mod migration;
+mod moments;
+mod monitor;
+mod node;
+mod node_set;
+mod protocol;
+mod record;
+mod storage;
+mod transaction;
+
+pub use config::{AerospikeBugs, BUGS, Bug};
+pub use layout::{Movement, PARTITIONS, measure_movement};
+pub(super) use protocol::PROTOCOL;

@@ -1,0 +1,42 @@
+//! A version of a record, and the rules that select one of two versions.
+
+use std::cmp::Ordering;
+
+use super::config::{Bug, Config, ConflictResolution};
+use crate::base::{SimDuration, SimTime};
+
+/// Aerospike documents that SC can lose writes after a pause or with a clock skew above this limit.
+const MAX_SAFE_PAUSE: SimDuration = SimDuration::from_secs(27);
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Record {
+    /// A tombstone has no value.
+    pub(super) value: Option<i64>,
+    /// The regime of the master that wrote or re-replicated this version.
+    pub(super) regime: u32,
+    /// Number of writes to the record.
+    pub(super) generation: u32,
+    /// The time of the write on the clock of the master.
+    pub(super) updated: SimTime,
+    /// In SC, true if this node knows that all replicas have stored this version.
+    pub(super) is_replicated: bool,
+}
+
+impl Record {
+    /// `Greater` means that this version wins a conflict with `other`.
+    pub(super) fn compare(&self, other: &Record, config: &Config) -> Ordering {
+        let (by_generation, by_time) =
+            (self.generation.cmp(&other.generation), self.updated.cmp(&other.updated));
+        if !config.is_consistent() {
+            return match config.conflict_resolution {
+                ConflictResolution::Generation => by_generation.then(by_time),
+                ConflictResolution::LastUpdateTime => by_time.then(by_generation),
+            };
+        }
+        let distance = self.updated.max(other.updated).since(self.updated.min(other.updated));
+        if config.has_bug(Bug::LongPauseBeatsRegime) && distance > MAX_SAFE_PAUSE {
+            return by_time;
+        }
+        self.regime.cmp(&other.regime).then(by_generation)
+    }
+}

@@ -1,0 +1,203 @@
+//! The records and the partition versions of a node, in memory and on the disk.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use super::balance::{Content, Version};
+use super::config::{Bug, Config};
+use super::layout::Layout;
+use super::monitor::Event;
+use super::node::Ctx;
+use super::record::Record;
+use crate::base::JournalId;
+use crate::process::{Boot, BootKind, Payload};
+
+/// The journal is compacted after so many appends, plus one for each record.
+const MIN_COMPACTION_APPENDS: usize = 1_024;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) enum DiskRecord {
+    Record { key: u32, record: Record },
+    Version { index: usize, version: Version },
+    AllVersions { regime: u32, versions: Rc<[Version]> },
+}
+
+impl Payload for DiskRecord {}
+
+/// Vectors are indexed like `Layout::partitions`. A partition with `Content::Nothing` has no records.
+pub(super) struct Storage {
+    config: Config,
+    layout: Rc<Layout>,
+    regime: u32,
+    versions: Vec<Version>,
+    records: Vec<BTreeMap<u32, Record>>,
+    unflushed: BTreeSet<u32>,
+    appends_until_compaction: usize,
+}
+
+impl Storage {
+    pub(super) fn recover(
+        config: Config,
+        layout: Rc<Layout>,
+        mut boot: Boot<DiskRecord>,
+        ctx: &mut Ctx,
+    ) -> Self {
+        let count = layout.partitions.len();
+        let (versions, records) = (vec![Version::default(); count], vec![BTreeMap::new(); count]);
+        let mut storage = Storage {
+            config,
+            layout,
+            regime: 0,
+            versions,
+            records,
+            unflushed: BTreeSet::new(),
+            appends_until_compaction: 0,
+        };
+        // A torn record was never acknowledged.
+        boot.take(JournalId::default()).into_iter().flatten().for_each(|record| storage.replay(record));
+        let is_empty = storage.regime == 0;
+        let may_have_lost_data = match is_empty {
+            true => boot.kind != BootKind::First && !config.has_bug(Bug::TrustsEmptyDisk),
+            false => !config.commit_to_device && !config.has_bug(Bug::TrustsUnflushedNode),
+        };
+        let evades = config.is_consistent() && may_have_lost_data;
+        if evades {
+            ctx.observe(Event::Untrusted);
+        }
+        for version in &mut storage.versions {
+            version.is_master = false;
+            version.is_evading |= evades;
+            if evades || !config.is_consistent() {
+                version.content = version.content.min(Content::Subset);
+            }
+        }
+        storage.compact(ctx);
+        storage
+    }
+
+    fn replay(&mut self, stored: DiskRecord) {
+        match stored {
+            DiskRecord::Record { key, record } => {
+                // The flag changes without a write, so the disk does not have a reliable flag.
+                self.records[self.layout.index_of_key(key)]
+                    .insert(key, Record { is_replicated: false, ..record });
+            }
+            DiskRecord::Version { index, version } => self.apply_version(index, version),
+            DiskRecord::AllVersions { regime, versions } => {
+                self.regime = regime;
+                versions.iter().enumerate().for_each(|(index, version)| self.apply_version(index, *version));
+            }
+        }
+    }
+
+    fn apply_version(&mut self, index: usize, version: Version) {
+        self.versions[index] = version;
+        if version.content == Content::Nothing {
+            self.records[index].clear();
+        }
+    }
+
+    /// The highest regime for which the node was ready to commit.
+    pub(super) fn regime(&self) -> u32 {
+        self.regime
+    }
+
+    pub(super) fn versions(&self) -> &[Version] {
+        &self.versions
+    }
+
+    pub(super) fn list_records(&self, index: usize) -> impl Iterator<Item = (u32, Record)> {
+        self.records[index].iter().map(|(key, record)| (*key, *record))
+    }
+
+    pub(super) fn get(&self, key: u32) -> Option<Record> {
+        self.records[self.layout.index_of_key(key)].get(&key).copied()
+    }
+
+    pub(super) fn set_version(&mut self, index: usize, version: Version, ctx: &mut Ctx) {
+        self.observe_drop(index, version, ctx);
+        self.apply_version(index, version);
+        self.append(DiskRecord::Version { index, version }, ctx);
+    }
+
+    /// Changes the regime and the versions of all partitions in one write.
+    pub(super) fn update_versions(
+        &mut self,
+        regime: u32,
+        ctx: &mut Ctx,
+        update: impl Fn(usize, &mut Version),
+    ) {
+        self.regime = regime;
+        for index in 0..self.versions.len() {
+            let mut version = self.versions[index];
+            update(index, &mut version);
+            self.observe_drop(index, version, ctx);
+            self.apply_version(index, version);
+        }
+        self.append(DiskRecord::AllVersions { regime, versions: self.versions[..].into() }, ctx);
+    }
+
+    fn observe_drop(&self, index: usize, version: Version, ctx: &mut Ctx) {
+        if version.content == Content::Nothing && !self.records[index].is_empty() {
+            ctx.observe(Event::Dropped { keys: self.records[index].keys().copied().collect() });
+        }
+    }
+
+    /// Stores `record` if it wins against the stored version. Of equal versions, the replicated one wins.
+    pub(super) fn merge(&mut self, key: u32, record: Record, ctx: &mut Ctx) {
+        match self.get(key).map_or(Ordering::Greater, |stored| record.compare(&stored, &self.config)) {
+            Ordering::Greater => self.put(key, record, ctx),
+            Ordering::Equal if record.is_replicated => self.mark_replicated(key, record),
+            _ => {}
+        }
+    }
+
+    pub(super) fn mark_replicated(&mut self, key: u32, record: Record) {
+        let stored = self.records[self.layout.index_of_key(key)].get_mut(&key);
+        if let Some(stored) = stored.filter(|stored| stored.compare(&record, &self.config).is_eq()) {
+            stored.is_replicated = true;
+        }
+    }
+
+    pub(super) fn put(&mut self, key: u32, record: Record, ctx: &mut Ctx) {
+        self.records[self.layout.index_of_key(key)].insert(key, record);
+        ctx.observe(Event::Stored { key, record });
+        if record.value.is_none() && self.config.has_bug(Bug::DeletesWithoutTombstone) {
+            return;
+        }
+        if self.config.commit_to_device {
+            self.append(DiskRecord::Record { key, record }, ctx);
+        } else {
+            self.unflushed.insert(key);
+        }
+    }
+
+    pub(super) fn flush(&mut self, ctx: &mut Ctx) {
+        for key in std::mem::take(&mut self.unflushed) {
+            if let Some(record) = self.get(key) {
+                ctx.write(DiskRecord::Record { key, record });
+                self.appends_until_compaction = self.appends_until_compaction.saturating_sub(1);
+            }
+        }
+        if self.appends_until_compaction == 0 {
+            self.compact(ctx);
+        }
+    }
+
+    fn append(&mut self, record: DiskRecord, ctx: &mut Ctx) {
+        if self.appends_until_compaction == 0 {
+            return self.compact(ctx);
+        }
+        self.appends_until_compaction -= 1;
+        ctx.persist(record);
+    }
+
+    fn compact(&mut self, ctx: &mut Ctx) {
+        let mut all =
+            vec![DiskRecord::AllVersions { regime: self.regime, versions: self.versions[..].into() }];
+        all.extend(self.records.iter().flatten().map(|(&key, &record)| DiskRecord::Record { key, record }));
+        self.appends_until_compaction = MIN_COMPACTION_APPENDS + all.len();
+        ctx.compact(all);
+    }
+}
