@@ -83,6 +83,8 @@ fn is_about_latest_state(invariant: &str, words: &[&str], later: Reported) -> bo
         "leader-completeness" | "in-sync-completeness" => later.is(&["Committed"]),
         "state-machine-safety" => words.contains(&"right"),
         _ => SHARD_INVARIANTS.contains(&invariant),
+        "availability-rules" | "record-monotonicity" | "reads-committed" | "no-unexpected-loss" => true,
+        _ => false,
     }
 }
 
@@ -205,6 +207,25 @@ fn clashes_in_sharded_cluster(invariant: &str, earlier: Reported, later: Reporte
         "good-needs-heartbeat" => is_own(&["Supervises"]),
         "secondary-matches-primary" => earlier.is(&["Logged"]) && same("index"),
         "isolation-limit" => is_own(&["ReachedAgency"]),
+        _ => clashes_in_aerospike(invariant, earlier, later, is_mentioned),
+    }
+}
+
+fn clashes_in_aerospike(
+    invariant: &str,
+    earlier: Reported,
+    later: Reported,
+    is_mentioned: impl Fn(&'static str) -> bool,
+) -> bool {
+    let (same, is_same_node) = (|name| earlier.field(name) == later.field(name), earlier.node == later.node);
+    match invariant {
+        "one-master-per-regime" => earlier.is(&["Master"]) && same("partition") && same("regime"),
+        "availability-rules" => is_same_node && earlier.is(&["ClusterChanged"]),
+        "record-monotonicity" | "reads-committed" => is_same_node && earlier.is(&["Stored"]) && same("key"),
+        "committed-writes-survive" => {
+            earlier.is(&["Committed"]) && ["key", "regime", "generation"].into_iter().all(is_mentioned)
+        }
+        "no-unexpected-loss" => earlier.is(&["Acknowledged"]) && same("key"),
         _ => false,
     }
 }
