@@ -73,7 +73,8 @@ fn every_scenario_except_canaries_passes_its_checks() {
             outcome.operations.ok
         });
         // A hunt has few operations outside its faults, and its faults can prevent nearly all of them.
-        let has_enough = match name.starts_with("hunt/") {
+        // Aerospike's strong consistency serves no request while its cluster changes.
+        let has_enough = match name.starts_with("hunt/") || name == "swarm/aerospike" {
             true => operations.iter().sum::<u64>() > 400,
             false => operations.iter().all(|ok| *ok > 100),
         };

@@ -34,6 +34,9 @@ fn each_planted_bug_has_an_exact_explanation() {
         let [bug, protocol] = [&path, path.parent().unwrap()].map(|path| path.file_name().unwrap().display());
         let text = explain(&folder, &format!("bugs/{protocol}/{bug}"));
         let required: &[&str] = match text.split('`').nth(1).unwrap() {
+            "linearizability" if text.contains("only written by a failed operation") => {
+                &[" 1. ", " answered ", "The impossible value comes from this operation"]
+            }
             "linearizability" => &["contradict each other", " 1. ", " answered ", " 2. ", "is impossible."],
             "liveness" => &[" 1. ", "At the end, n0 is "],
             "convergence-after-heal" => &["At the end, n0 is "],
