@@ -336,7 +336,7 @@ fn impossible_settings_are_rejected() {
         ("nodes = 2\naerospike.replication_factor = 3", "3 replicas need at least 3 nodes"),
         ("nodes = 2\naerospike.racks = 3", "3 racks need at least 3 nodes"),
         ("aerospike.commit_level = 'master'", "always waits for all replicas"),
-        ("aerospike.restore_at = '1s'", "a restore needs a backup"),
+        ("aerospike = { backup_at = '2s', restore_at = '1s' }", "a restore needs a backup"),
         ("aerospike.heartbeat_interval = '0s'", "heartbeat_interval"),
         ("aerospike.migrate_threads = 0", "migrate_threads"),
     ] {

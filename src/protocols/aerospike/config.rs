@@ -143,11 +143,12 @@ settings! {
         pub(super) tend_interval: SimDuration = "1s", INTERVAL;
         /// Clients replace about one of so many writes with a durable delete. With 0, clients delete nothing.
         pub(super) delete_one_in: u64 = 0, KeyKind::count(0..=1_000_000, "writes");
-        /// Time at which the first client starts a backup. By default, there is no backup.
-        pub(super) backup_at: Option<SimDuration> = None, DELAY;
         /// Time at which the first client restores the backup, or later if the backup is still running. By
         /// default, there is no restore.
         pub(super) restore_at: Option<SimDuration> = None, DELAY;
+        /// Time at which the first client starts a backup. By default, the backup starts at half of
+        /// `restore_at`, and there is no backup without a restore.
+        pub(super) backup_at: Option<SimDuration> = restore_at.map(|at| SimDuration::from_ns(at.as_ns() / 2)), DELAY;
         /// A restore overwrites records with a lower "generation" than in the backup, all records
         /// ("no-generation"), or no existing record ("unique").
         pub(super) restore_policy: RestorePolicy = "generation";
@@ -216,7 +217,7 @@ impl Config {
             let message = "strong consistency always waits for all replicas: set `mode = \"ap\"`";
             problems.push(KeyProblem::new("commit_level", message).conflicting_with("mode"));
         }
-        if self.restore_at.is_some_and(|restore| self.backup_at.is_none_or(|backup| backup > restore)) {
+        if self.restore_at.is_some() && self.backup_at > self.restore_at {
             problems
                 .push(KeyProblem::new("restore_at", "a restore needs a backup: set an earlier `backup_at`"));
         }
