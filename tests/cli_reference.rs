@@ -42,7 +42,8 @@ network.loss: a key
   range         0 to 1
   default       0.0
   since         0.1
-  tolerated by  raft, paxos, multi-paxos, primary-secondary, abd
+  tolerated by  raft, paxos, multi-paxos, primary-secondary, abd, sharded, arangodb,
+                aerospike
 
   # example
   [network]
@@ -388,7 +389,10 @@ fn completions_and_man_pages_cover_all_commands() {
     assert!(own.contains(&title) && own.contains("even if the bug is planted"), "{own}");
     let script = run_ok(&folder, "completions bash");
     let new = script.lines().skip_while(|line| !line.ends_with("atropos__subcmd__new)")).nth(1).unwrap();
-    assert!(new.ends_with(" raft paxos multi-paxos primary-secondary abd\""), "{new}");
+    assert!(
+        new.ends_with(" raft paxos multi-paxos primary-secondary abd sharded arangodb aerospike\""),
+        "{new}"
+    );
     let models = atropos::check::ModelName::NAMES.join(" ");
     assert!(script.contains(&format!("compgen -W \"{models}\"")), "{script}");
     assert!(run_rejected(&folder, "man runn").contains("did you mean `run`?"));

@@ -9,8 +9,7 @@ use std::path::Path;
 use atropos::base::keys::BugSwitch;
 use atropos::base::{Seed, SimDuration, SimTime};
 use atropos::check::Verdict;
-use atropos::protocols::{abd, multi_paxos, paxos, raft, sharded};
-use atropos::protocols::{abd, arangodb, multi_paxos, paxos, raft};
+use atropos::protocols::{abd, arangodb, multi_paxos, paxos, raft, sharded};
 use atropos::registry;
 use atropos::run::{TraceLine, Watcher};
 use atropos::scenario::{Scenario, Source, read};
@@ -59,8 +58,6 @@ fn every_scenario_except_canaries_passes_its_checks() {
         if CANARIES
             .iter()
             .chain(&["faults/", "papers/", LOSSES, "compare/heartbeats"])
-            .chain(&["faults/", "papers/", LOSSES, ARANGODB])
-            .chain(&["faults/", "papers/", LOSSES])
             .chain(&ARANGODB)
             .any(|folder| name.starts_with(folder))
         {
@@ -216,6 +213,9 @@ fn each_sharded_bug_is_detected_by_10_percent_of_seeds() {
     for (bug, caught) in count_detections("sharded", sharded::BUGS, 100, 0..100) {
         assert!(caught >= 10, "{bug}: caught by {caught} of 100 seeds");
     }
+}
+
+#[test]
 fn each_arangodb_bug_is_detected_by_its_scenario() {
     count_detections("arangodb", arangodb::BUGS, 4, 0..0);
 }

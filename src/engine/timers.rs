@@ -226,7 +226,8 @@ impl<P: Process> EngineState<P> {
         let state = &mut self.nodes[node.index()];
         let (own, timers) = (state.clock.get_or_init(), state.timers.get_or_init());
         let reading = own.clock.calculate_clock_reading(self.now) + after;
-        let deadline = own.clock.find_time_of_clock_reading(reading);
+        // A slow or stopped clock may have shown its current reading for some time.
+        let deadline = own.clock.find_time_of_clock_reading(reading).max(self.now);
         self.counters.timers_skewed += u64::from(deadline != self.now + after);
         let (index, must_push) = timers.set(timer, deadline, sequence);
         own.store_timer_deadline_on_node_clock(index, reading);

@@ -5,8 +5,8 @@
 //! The compiler warns if the constant `PROTOCOL` of a protocol is missing from [`PROTOCOLS`].
 
 pub mod abd;
-pub mod arangodb;
 pub mod aerospike;
+pub mod arangodb;
 pub mod kv_log;
 pub mod kv_service;
 mod member_commands;

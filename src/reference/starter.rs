@@ -11,7 +11,7 @@ use crate::scenario::sections::{CONTESTANT, EXPECT};
 use crate::scenario::{ProtocolSpec, ScenarioSection, SectionRepetition};
 
 /// Planted bugs that a sweep of a new scenario file finds within a few seeds.
-const EASY_BUGS: [&str; 6] = [
+const EASY_BUGS: [&str; 8] = [
     "raft/truncates-always",
     "paxos/promise-not-persisted",
     "multi-paxos/accepts-below-promise",

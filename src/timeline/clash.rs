@@ -53,17 +53,13 @@ pub(super) fn find_clashing_observation(
             .are_in_same_group([index, later].map(|at| recording.find_observer(&recording.observations[at])))
     };
     let (words, violating): (Vec<&str>, _) = (DebugText(detail).list_words().collect(), report(later));
-    // The in-sync set is an observation of a supervisor, and the commit is one of a replica.
-    let candidates =
-        (0..later).filter(|index| invariant == "in-sync-completeness" || is_in_same_group(index));
+    let candidates = (0..later).filter(|index| ACROSS_ROLES.contains(&invariant) || is_in_same_group(index));
     let mut matching = candidates.filter(|&index| {
         let earlier = report(index);
         clashes_across_groups(invariant, &words, earlier, violating).unwrap_or_else(|| {
             earlier.text.group() == violating.text.group() && clashes(invariant, &words, earlier, violating)
         })
     });
-    let candidates = (0..later).filter(|index| ACROSS_ROLES.contains(&invariant) || is_in_same_group(index));
-    let mut matching = candidates.filter(|&index| clashes(invariant, &words, report(index), violating));
     // After a restart, a node repeats its observations. The first one has the cause.
     let exact = if is_about_latest_state(invariant, &words, violating) {
         matching.next_back()
@@ -82,9 +78,8 @@ fn is_about_latest_state(invariant: &str, words: &[&str], later: Reported) -> bo
         "single-owner" | "map-consistency" | "queue-limit" => true,
         "leader-completeness" | "in-sync-completeness" => later.is(&["Committed"]),
         "state-machine-safety" => words.contains(&"right"),
-        _ => SHARD_INVARIANTS.contains(&invariant),
         "availability-rules" | "record-monotonicity" | "reads-committed" | "no-unexpected-loss" => true,
-        _ => false,
+        _ => ARANGODB_INVARIANTS.contains(&invariant),
     }
 }
 
@@ -174,11 +169,12 @@ fn clashes(invariant: &str, words: &[&str], earlier: Reported, later: Reported) 
         "patient-failover" => {
             is_same_node && (earlier.is(&["Supervises"]) || earlier.is(&["Heard"]) && same("node"))
         }
-        _ => clashes_in_sharded_cluster(invariant, earlier, later),
+        _ if ARANGODB_INVARIANTS.contains(&invariant) => clashes_in_arangodb(invariant, earlier, later),
+        _ => clashes_in_aerospike(invariant, earlier, later, is_mentioned),
     }
 }
 
-const SHARD_INVARIANTS: &[&str] = &[
+const ARANGODB_INVARIANTS: &[&str] = &[
     "one-shard-leader",
     "current-has-writes",
     "plan-preconditions",
@@ -189,7 +185,7 @@ const SHARD_INVARIANTS: &[&str] = &[
     "isolation-limit",
 ];
 
-fn clashes_in_sharded_cluster(invariant: &str, earlier: Reported, later: Reported) -> bool {
+fn clashes_in_arangodb(invariant: &str, earlier: Reported, later: Reported) -> bool {
     let same = |name| earlier.field(name) == later.field(name);
     let is_own = |names: &[&str]| earlier.node == later.node && earlier.is(names);
     let updates = |entry: &str| {
@@ -207,7 +203,7 @@ fn clashes_in_sharded_cluster(invariant: &str, earlier: Reported, later: Reporte
         "good-needs-heartbeat" => is_own(&["Supervises"]),
         "secondary-matches-primary" => earlier.is(&["Logged"]) && same("index"),
         "isolation-limit" => is_own(&["ReachedAgency"]),
-        _ => clashes_in_aerospike(invariant, earlier, later, is_mentioned),
+        _ => false,
     }
 }
 
