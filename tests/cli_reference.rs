@@ -42,8 +42,7 @@ network.loss: a key
   range         0 to 1
   default       0.0
   since         0.1
-  tolerated by  raft, paxos, multi-paxos, primary-secondary, abd, sharded, arangodb,
-                aerospike
+  tolerated by  raft, paxos, multi-paxos, primary-secondary, abd, sharded, arangodb, aerospike
 
   # example
   [network]

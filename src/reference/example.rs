@@ -41,6 +41,7 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "abd.read_quorum" | "abd.write_quorum" => "3",
         "sharded.server" => "5",
         "sharded.groups" | "sharded.replicas" | "sharded.shards" => "3",
+        "sharded.request_time" => "\"1ms\"",
         "sharded.max_queue" => "100",
         // Heartbeats must be more frequent than the timeouts in the other examples.
         "arangodb.heartbeat_interval" => "\"1s\"",
@@ -177,6 +178,7 @@ impl Reference {
                     "buffer" => "bandwidth",
                     "read_back" => "until",
                     "balance_decay" => "balance",
+                    "max_queue" => "request_time",
                     "arrivals" | "in_flight" => "rate",
                     "core" | "stop_at_recovery" => "after",
                     "nodes" | "since" => "set",

@@ -119,6 +119,8 @@ impl Reference {
                 "clients.rate" | "clients.arrivals" | "clients.in_flight" => format_toml_comment(&default),
                 // A scenario cannot set both `clients.balance` and `clients.ask`.
                 "clients.balance" | "clients.balance_decay" => format_toml_comment(&example),
+                // The key `sharded.max_queue` requires `sharded.request_time`.
+                "sharded.max_queue" => format_toml_comment(&example),
                 _ if is_exclusive => format_toml_comment(&example),
                 _ => format!("#{}\n", if is_topology { example } else { default }),
             };

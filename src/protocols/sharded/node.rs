@@ -143,7 +143,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
                 let find_server = |member: &NodeId| layout.find_server(ReplicaId { group, member: member.0 });
                 quorum.members = quorum.members.iter().map(find_server).collect();
                 quorum.members.sort_unstable();
-                quorums.push(quorum);
+                if !quorums.contains(&quorum) {
+                    quorums.push(quorum);
+                }
             }
         }
         Some(quorums)

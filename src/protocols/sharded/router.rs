@@ -134,7 +134,9 @@ impl Router {
             }
             Response::Map(_) if pending.state == RoutingState::FetchingMap => {
                 if self.map.find_shard(pending.operation.operation.key()).group == pending.replica.group {
-                    // The shard is frozen or not yet active, or the replica of the map lags.
+                    // The shard is frozen or not yet active, or the replica of the map lags. The refusal may
+                    // also come from a deposed leader that has missed the move.
+                    self.suspect_replica(pending.replica);
                     self.ask_for_retry(&mut pending);
                 } else {
                     (pending.replica, pending.balanced) =
