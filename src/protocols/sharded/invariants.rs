@@ -113,7 +113,7 @@ impl ShardInvariants {
             match phase_of(shard).filter(|new| Some(*new) != phase_of(previous.find_shard(shard.range.start)))
             {
                 Some((_, MovePhase::Aborted)) => {
-                    self.rollbacks.entry(shard.range.start).or_default().push(at)
+                    self.rollbacks.entry(shard.range.start).or_default().push(at);
                 }
                 Some((_, MovePhase::Committed)) => drop(self.rollbacks.remove(&shard.range.start)),
                 _ => {}
