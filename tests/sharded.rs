@@ -161,7 +161,7 @@ fn calculate_two_choices_mean() -> f64 {
         for (service, share) in SERVICE_RATES.into_iter().zip(SERVER_SHARES) {
             let mut weights = vec![1.0];
             (0..LENGTHS).for_each(|k| {
-                weights.push(weights[k] * ARRIVALS / 10.0 * (at_least[k] + at_least[k + 1]) / service)
+                weights.push(weights[k] * ARRIVALS / 10.0 * (at_least[k] + at_least[k + 1]) / service);
             });
             let total: f64 = weights.iter().sum();
             (0..=LENGTHS).for_each(|k| next[k] += share * weights[k..].iter().sum::<f64>() / total);
