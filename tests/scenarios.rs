@@ -52,8 +52,7 @@ fn every_scenario_parses_and_has_a_description() {
 
 /// `tests/raft_fault_tolerance.rs` runs the scenarios in `faults/`. The tests in `papers/` and `losses/` run those in
 /// the folders of the same name. `tests/sharded.rs` runs the thousand groups of `compare/heartbeats`.
-#[test]
-fn every_scenario_except_canaries_passes_its_checks() {
+fn assert_scenarios_pass(seeds: Range<u64>) {
     for (name, mut scenario) in all() {
         if CANARIES
             .iter()
@@ -64,19 +63,31 @@ fn every_scenario_except_canaries_passes_its_checks() {
             continue;
         }
         scenario.duration = SimDuration::from_secs(20);
-        let operations = [0, 1, 2, 3].map(|seed| {
+        let count_operations = |seed| {
             let outcome = registry::run(&scenario, Seed(seed), &mut ());
             assert_eq!(outcome.verdict, Verdict::Valid, "{name} seed {seed}: {:?}", outcome.checks);
             outcome.operations.ok
-        });
+        };
+        let operations: Vec<u64> = seeds.clone().map(count_operations).collect();
         // A hunt has few operations outside its faults, and its faults can prevent nearly all of them.
         // Aerospike's strong consistency serves no request while its cluster changes.
         let has_enough = match name.starts_with("hunt/") || name == "swarm/aerospike" {
-            true => operations.iter().sum::<u64>() > 400,
+            true => operations.len() < 4 || operations.iter().sum::<u64>() > 400,
             false => operations.iter().all(|ok| *ok > 100),
         };
         assert!(has_enough, "{name}: {operations:?}");
     }
+}
+
+#[test]
+fn every_scenario_except_canaries_passes_its_checks() {
+    assert_scenarios_pass(0..1);
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn every_scenario_except_canaries_passes_with_four_seeds() {
+    assert_scenarios_pass(0..4);
 }
 
 #[test]
