@@ -65,6 +65,8 @@ impl<T: Clone> CommandBatch<T> {
 }
 
 impl<T: Clone> From<&[T]> for CommandBatch<T> {
+    // Each heartbeat creates an empty batch, which would cost less than the call.
+    #[inline(always)]
     fn from(items: &[T]) -> Self {
         match items {
             [] => CommandBatch::None,

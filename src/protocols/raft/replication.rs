@@ -134,6 +134,7 @@ impl<M: StateMachine> Raft<M> {
         self.peers().for_each(|peer| self.send_entries_within_window(peer, ctx));
     }
 
+    #[inline(always)]
     fn send_entries_within_window(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
         let last = self.log.last_index();
         while let Role::Leader(leader) = &self.role
@@ -189,6 +190,7 @@ impl<M: StateMachine> Raft<M> {
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
     }
 
+    #[inline(always)]
     pub(super) fn follow_leader(&mut self, leader: NodeId, ctx: &mut Context<Self>) {
         assert!(self.leader.is_none_or(|known| known == leader), "a term has at most one leader (Raft §5.2)");
         if self.leader != Some(leader) || !matches!(self.role, Role::Follower) {
@@ -201,6 +203,7 @@ impl<M: StateMachine> Raft<M> {
         self.arm_election_timer(ctx);
     }
 
+    #[inline(always)]
     pub(super) fn on_append_entries(
         &mut self,
         prev_index: LogIndex,
@@ -219,9 +222,12 @@ impl<M: StateMachine> Raft<M> {
         }
         // Only a conflicting entry truncates the log. A delayed message must not remove newer entries.
         let (first, sent) = (prev_index.next(), entries.as_slice());
-        let pairs = self.log.entries_from(first, sent.len()).iter().zip(sent);
-        let stored = pairs.take_while(|(old, new)| old.term == new.term).count();
-        let stored = if self.has_bug(Bug::TruncatesAlways) { 0 } else { stored };
+        let stored = if sent.is_empty() || self.has_bug(Bug::TruncatesAlways) {
+            0
+        } else {
+            let pairs = self.log.entries_from(first, sent.len()).iter().zip(sent);
+            pairs.take_while(|(old, new)| old.term == new.term).count()
+        };
         // After the index `matched`, the log of the follower may differ from the log of the leader.
         let matched = prev_index.advance_by(sent.len());
         let commit = if self.has_bug(Bug::CommitsUnverified) { commit } else { commit.min(matched) };
@@ -257,6 +263,7 @@ impl<M: StateMachine> Raft<M> {
         AppendResult::Conflict { prev_index, term, first: self.log.first_index_with_same_term(prev_index) }
     }
 
+    #[inline(always)]
     pub(super) fn on_append_response(
         &mut self,
         from: NodeId,
