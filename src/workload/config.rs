@@ -106,8 +106,8 @@ settings! {
     /// The keys for [`Ask::Balanced`].
     struct ClientBalancing {
         /// Load-balancing policy for operations that any node can serve, such as reads from followers and
-        /// requests to front ends. A retry goes to the next node. The keys `balance` and `ask` cannot both be
-        /// set. By default, a client stays with one node.
+        /// requests to front ends. The key has no effect if only a leader serves requests. A retry goes to the
+        /// next node. The keys `balance` and `ask` cannot both be set. By default, a client stays with one node.
         balance: Option<BalancingPolicy> = None;
         /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls to 37 %. The
         /// default is 10 s.
