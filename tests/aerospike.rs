@@ -11,6 +11,7 @@ use std::path::Path;
 
 use atropos::base::{Seed, SimDuration};
 use atropos::check::Verdict;
+use atropos::history::{Function, Kind, Value};
 use atropos::protocols::aerospike::{BUGS, PARTITIONS, measure_movement};
 use atropos::registry;
 use atropos::run::{Outcome, TraceLine, Watcher};
@@ -18,6 +19,7 @@ use atropos::scenario::{Scenario, Source, read};
 
 const MANUAL: &str = "docs/systems/aerospike.md";
 const BUG_PAGE: &str = "docs/faults/aerospike-bugs.md";
+const BUG_TABLE: &str = "results/reference/aerospike-bugs.csv";
 
 fn run(scenario: &Scenario, seed: u64) -> Outcome {
     registry::run(scenario, Seed(seed), &mut ())
@@ -35,6 +37,15 @@ fn parse(text: &str) -> Result<Scenario, String> {
     read(source, &registry::specs()).map_err(|errors| errors.render(false))
 }
 
+/// Reads `text` as if it were a file in `scenarios/aerospike/`. Returns the first contestant, which uses SC.
+fn read_beside(text: &str) -> Scenario {
+    shipped::read_as("aerospike/test", text, &[]).swap_remove(0).scenario
+}
+
+fn find_violated_check(scenario: &Scenario, seed: u64) -> Option<&'static str> {
+    run(scenario, seed).violation().map(|check| check.name)
+}
+
 fn counter(outcome: &Outcome, name: &str) -> u64 {
     outcome.protocol_counters.iter().find(|(known, _)| *known == name).unwrap().1
 }
@@ -44,18 +55,21 @@ fn read_page(page: &str) -> String {
 }
 
 /// Compares the rows of the table that starts with `header`, or replaces them.
-#[expect(clippy::disallowed_methods, reason = "the variable only selects whether the page is rewritten")]
 fn check_table(page: &str, header: &str, rows: &str) {
     let text = read_page(page);
     let (before, rest) = text.split_once(header).unwrap();
     let [heading, rule, rest] = rest.splitn(3, '\n').collect::<Vec<_>>()[..] else { panic!("{rest}") };
     let length = rest.lines().take_while(|line| line.starts_with('|')).map(|line| line.len() + 1).sum();
-    let (old, after) = rest.split_at(length);
-    if std::env::var_os("ATROPOS_BLESS").is_none() {
-        return assert_eq!(old, rows, "{page} is out of date");
+    let (_, after) = rest.split_at(length);
+    compare_or_bless(page, &format!("{before}{header}{heading}\n{rule}\n{rows}{after}"));
+}
+
+#[expect(clippy::disallowed_methods, reason = "the variable only selects whether the file is rewritten")]
+fn compare_or_bless(file: &str, expected: &str) {
+    if std::env::var_os("ATROPOS_BLESS").is_some() {
+        return fs::write(Path::new(env!("CARGO_MANIFEST_DIR")).join(file), expected).unwrap();
     }
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(page);
-    fs::write(path, format!("{before}{header}{heading}\n{rule}\n{rows}{after}")).unwrap();
+    assert!(read_page(file) == expected, "{file} is out of date. It should be:\n{expected}");
 }
 
 /// Sums over the runs of one mode under one fault.
@@ -68,6 +82,9 @@ struct Totals {
     stale: u64,
     dirty: u64,
     dead: u64,
+    partitions: u64,
+    duplicate_resolutions: u64,
+    single_node_clusters: u64,
     skew_stops: u64,
 }
 
@@ -84,6 +101,11 @@ impl Totals {
             totals.stale += staleness.stale;
             totals.discarded += counter(&outcome, "writes_discarded");
             totals.dead += counter(&outcome, "max_dead_partitions");
+            totals.partitions += counter(&outcome, "partitions_simulated");
+            totals.duplicate_resolutions += counter(&outcome, "duplicate_resolutions");
+            let has_timeouts = counter(&outcome, "paxos_rounds_timed_out") > 0;
+            totals.single_node_clusters +=
+                u64::from(has_timeouts && counter(&outcome, "min_cluster_size") == 1);
             totals.skew_stops += counter(&outcome, "clock_skew_stops");
         }
         totals
@@ -95,15 +117,16 @@ impl Totals {
 }
 
 /// Each fault, and whether AP loses writes and SC has dead partitions.
-const FAULTS: [(&str, bool, bool); 12] = [
+const FAULTS: [(&str, bool, bool); 13] = [
     ("calm", false, false),
     ("crash", false, false),
-    ("fabric-blocked", false, false),
     ("disk-lost", false, false),
     ("clock-skew", false, false),
     ("pause", true, false),
     ("split", true, false),
+    ("split-busy", true, false),
     ("skewed-split", true, false),
+    ("fabric-blocked", true, false),
     ("majority-down", true, false),
     ("hasty-restarts", true, false),
     ("two-disks-lost", true, true),
@@ -121,10 +144,11 @@ fn measure_faults(seeds: u64) -> String {
         assert!(may_lose || ap.lost + ap.discarded == 0, "{fault}: {ap:?}");
         assert!(!may_lose || fault == "pause" || ap.discarded > 0, "{fault}: {ap:?}");
         let percent = [&sc, &ap].map(|mode| format!("{:.1} %", mode.answered_percent()));
-        let [dead, lost, discarded, stale, dirty] =
-            [sc.dead, ap.lost, ap.discarded, ap.stale, ap.dirty].map(|sum| sum as f64 / seeds as f64);
+        let dead = sc.dead as f64 * 100.0 / sc.partitions as f64;
+        let [lost, discarded, stale, dirty] =
+            [ap.lost, ap.discarded, ap.stale, ap.dirty].map(|sum| sum as f64 / seeds as f64);
         rows += &format!(
-            "| `{fault}` | {} | {dead:.0} | {} | {lost:.1} | {discarded:.1} | {stale:.1} | {dirty:.1} |\n",
+            "| `{fault}` | {} | {dead:.0} % | {} | {lost:.1} | {discarded:.1} | {stale:.1} | {dirty:.1} |\n",
             percent[0], percent[1]
         );
         all.insert(fault, (sc, ap));
@@ -135,6 +159,9 @@ fn measure_faults(seeds: u64) -> String {
     }
     let split = &all["split"].1;
     assert!(split.lost > 0 && split.stale > 0, "{split:?}");
+    let (busy, blocked) = (&all["split-busy"].1, &all["fabric-blocked"].1);
+    assert!(busy.duplicate_resolutions > 50 * seeds, "{busy:?}");
+    assert_eq!(blocked.single_node_clusters, seeds, "{blocked:?}");
     rows
 }
 
@@ -144,7 +171,7 @@ fn both_modes_have_their_expected_verdicts() {
 }
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "takes two minutes"]
 fn fault_table_matches_200_seeds() {
     check_table(MANUAL, "| scenario | SC: answered", &measure_faults(200));
 }
@@ -152,10 +179,13 @@ fn fault_table_matches_200_seeds() {
 #[test]
 fn clock_skew_makes_the_older_write_win() {
     let count_lost = |name: &str| {
-        let policy = ["aerospike.conflict_resolution='last-update-time'".to_owned()];
-        Totals::measure(&shipped::contestants(name, &policy)[1].scenario, 0..2).lost
+        let text = format!(
+            "extends = '{name}.toml'\ncontestant = [{{ name = 'ap' }}, {{ name = 'unused' }}]\n\
+             aerospike = {{ mode = 'ap', conflict_resolution = 'last-update-time' }}"
+        );
+        Totals::measure(&read_beside(&text), 0..2).lost
     };
-    let (exact, skewed) = (count_lost("aerospike/split"), count_lost("aerospike/skewed-split"));
+    let (exact, skewed) = (count_lost("split"), count_lost("skewed-split"));
     assert!(skewed > 10 * exact.max(1), "{exact} {skewed}");
 }
 
@@ -233,59 +263,158 @@ fn joins_and_leaves_move_nearly_the_minimum() {
     check_table(MANUAL, "| nodes | one joins", &rows);
 }
 
-/// Returns the bug's row in the documentation, and the numbers of the `seeds` that detect it.
-fn detect_bug(bug: &str, seeds: Range<u64>, correct_seeds: Range<u64>) -> (String, Vec<u64>) {
+/// Returns the scenario of `bug`. The scenario must detect the bug with the documented check, and pass without it.
+fn check_bug_scenario(bug: &str, correct_seeds: Range<u64>) -> Scenario {
     let scenario = shipped::scenario(&format!("bugs/{bug}"), &[]);
     assert_eq!(scenario.bugs, [bug]);
     let name = format!("| `{}` |", bug.split_once('/').unwrap().1);
     let row = read_page(BUG_PAGE).lines().find(|line| line.starts_with(&name)).expect(bug).to_owned();
-    let outcome = run(&scenario, scenario.seed.0);
-    let check = outcome.violation().unwrap_or_else(|| panic!("{bug} is not detected")).name;
+    let check =
+        find_violated_check(&scenario, scenario.seed.0).unwrap_or_else(|| panic!("{bug} is not detected"));
     assert!(row.contains(&format!("`{check}`")), "{bug} is detected by {check}");
     let correct = Scenario { bugs: Vec::new(), ..scenario.clone() };
     correct_seeds.for_each(|seed| drop(run_valid(&correct, seed)));
-    (row, seeds.filter(|seed| run(&scenario, *seed).violation().is_some()).collect())
+    scenario
 }
 
 #[test]
 fn each_bug_is_detected_by_its_scenario() {
-    BUGS.iter().for_each(|bug| drop(detect_bug(bug.name, 0..0, 0..1)));
+    BUGS.iter().for_each(|bug| drop(check_bug_scenario(bug.name, 0..1)));
     assert_eq!(fs::read_dir(shipped::home().join("bugs/aerospike")).unwrap().count(), BUGS.len());
 }
 
+/// The median is the number of seeds after which half of all searches would have found the bug.
 #[test]
-#[ignore = "takes half a minute"]
-fn bug_table_matches_100_seeds() {
-    let format_row = |bug: &str| {
-        let (row, seeds) = detect_bug(bug, 0..100, 0..50);
-        assert!(seeds.len() >= 10, "{bug}: {seeds:?}");
-        let cells: Vec<&str> = row.split('|').take(4).collect();
-        format!("{}| {} | {} |\n", cells.join("|"), seeds[0] + 1, seeds.len())
+#[ignore = "takes a minute: 300 seeds for each bug"]
+fn table_of_bug_detections_is_up_to_date() {
+    let measure = |scenario: &Scenario, seeds: u64| {
+        let found = (0..seeds).filter(|seed| find_violated_check(scenario, *seed).is_some()).count();
+        let miss = 1.0 - found as f64 / seeds as f64;
+        let median = (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5);
+        (found, format!("{seeds},{found},{}", median.map_or(String::new(), |median| median.to_string())))
     };
-    check_table(BUG_PAGE, "| bug | source", &BUGS.iter().map(|bug| format_row(bug.name)).collect::<String>());
+    let mut table = "bug,own_seeds,own_failures,own_median,hunt_seeds,hunt_failures,hunt_median\n".to_owned();
+    for bug in BUGS.iter().map(|bug| bug.name) {
+        let (found, own) = measure(&check_bug_scenario(bug, 0..50), 50);
+        assert!(found >= 5, "{bug}: caught by {found} of 50 seeds");
+        let mode = if bug == "aerospike/skips-replication" { "ap" } else { "sc" };
+        let set = [format!("bugs=['{bug}']"), format!("aerospike.mode='{mode}'")];
+        let (_, hunt) = measure(&shipped::scenario("hunt/aerospike", &set), 200);
+        table += &format!("{bug},{own},{hunt}\n");
+    }
+    compare_or_bless(BUG_TABLE, &table);
+}
+
+/// Clients read only after the faults. Migrations outlast the run, so a restarted master gets no further reads.
+#[test]
+fn ap_reports_the_loss_in_a_single_crash() {
+    for policy in ["generation", "last-update-time"] {
+        for faults in [
+            "{ kind = 'crash', target = 0, at = '2s' }",
+            "{ kind = 'crash', target = 0, at = '2s', for = '10ms' }",
+            "{ kind = 'crash', target = 0, at = '2s' }, { kind = 'crash', target = 1, at = '7s', for = '1s' }",
+        ] {
+            let text = format!(
+                "nodes = 5\nduration = '16s'\nfaults = [{faults}]\n\
+                 clients = {{ keys = 30, think = '20ms', until = '1s', read_back = true, read_back_after = '13s' }}\n\
+                 aerospike = {{ mode = 'ap', conflict_resolution = '{policy}', cold_records = 1_000_000_000 }}"
+            );
+            let correct = parse(&text).unwrap();
+            let broken = Scenario { bugs: vec!["aerospike/skips-replication".to_owned()], ..correct.clone() };
+            let found = [&correct, &broken].map(|scenario| find_violated_check(scenario, 0));
+            assert_eq!(found, [None, Some("no-unexpected-loss")], "{policy}: {faults}");
+        }
+    }
+}
+
+const REVIVE: &str = "{ kind = 'admin', command = 'revive', target = 'all', when = { moment = 'dead-partitions', after = '20ms' } },
+    { kind = 'admin', command = 'recluster', target = 'leader', when = { moment = 'dead-partitions', after = '40ms' } }";
+
+#[test]
+fn revive_ends_the_outage_and_accepts_the_loss() {
+    for (base, fault) in [
+        ("two-disks-lost", "{ kind = 'replace', target = [0, 3], at = '5s', for = '1s' }"),
+        ("power-loss", "{ kind = 'crash', target = 'all', at = '5.9s', for = '1s' }"),
+    ] {
+        let outcome =
+            run_valid(&read_beside(&format!("extends = '{base}.toml'\nfaults = [{fault}, {REVIVE}]")), 0);
+        let losses = outcome.measures.durability.as_ref().and_then(|one| one.found.as_ref()).unwrap();
+        assert!(counter(&outcome, "records_rolled_back") > 0, "{base}");
+        assert!(losses.lost > 0 && losses.unread == 0, "{base}: {losses:?}");
+    }
 }
 
 #[test]
-fn revive_ends_the_outage_and_loses_writes() {
-    let text = "extends = 'two-disks-lost.toml'\nfaults = [\n\
-        { kind = 'replace', target = [0, 3], at = '5s', for = '1s' },\n\
-        { kind = 'admin', command = 'revive', target = 'all', at = '14s' },\n\
-        { kind = 'admin', command = 'recluster', target = 'leader', at = '15s' }]\n\
-        [check]\nlevels = ['durability']";
-    let outcome = run(&shipped::read_as("aerospike/revive", text, &[])[0].scenario, 0);
-    let losses = outcome.measures.durability.as_ref().and_then(|one| one.found.as_ref()).unwrap();
-    assert!(
-        counter(&outcome, "max_dead_partitions") > 0 && losses.lost > 0 && losses.unread == 0,
-        "{losses:?}"
+fn revive_does_not_excuse_a_later_loss() {
+    let text = format!(
+        "extends = '../bugs/aerospike/accepts-old-regime.toml'\nfaults = [{REVIVE},\n\
+         {{ kind = 'replace', target = 'all', at = '300ms', for = '10ms' }},\n\
+         {{ kind = 'pause', target = 'random', at = '2s', every = '1s', for = '600ms' }}]"
     );
+    let broken = read_beside(&text);
+    assert!(
+        counter(&run_valid(&Scenario { bugs: Vec::new(), ..broken.clone() }, 0), "records_rolled_back") > 0
+    );
+    assert_eq!(find_violated_check(&broken, 0), Some("committed-writes-survive"));
+}
+
+/// Nodes 3 and 4 crash permanently, so only the partitions with a roster replica on another node are available.
+#[test]
+fn liveness_is_checked_if_the_rules_allow_service() {
+    let is_checked = |keys: u32| {
+        let text = format!(
+            "nodes = 5\nduration = '15s'\nliveness.within = '12s'\nclients = {{ keys = {keys}, think = '200ms' }}\n\
+             faults = [{{ kind = 'crash', target = [3, 4], at = '1s' }}]"
+        );
+        run_valid(&parse(&text).unwrap(), 0).not_judged.is_empty()
+    };
+    assert_eq!([1, 100].map(is_checked), [true, false]);
+}
+
+#[test]
+fn exact_half_counts_its_unavailable_partitions() {
+    let text = "nodes = 4\nduration = '8s'\nclients = { keys = 100, think = '200ms' }\n\
+                faults = [{ kind = 'crash', target = [0, 1], at = '1s' }]";
+    let unavailable = counter(&run_valid(&parse(text).unwrap(), 0), "max_unavailable_partitions");
+    assert!((35..65).contains(&unavailable), "{unavailable}");
+}
+
+#[test]
+fn racks_of_the_topology_survive_a_lost_region() {
+    let count_unavailable = |uses_racks: bool| {
+        let text = format!(
+            "extends = 'split.toml'\naerospike.racks_from_topology = {uses_racks}\n\
+             faults = [{{ kind = 'crash', target = 'region:west', at = '1s' }}]"
+        );
+        counter(&run_valid(&read_beside(&text), 0), "max_unavailable_partitions")
+    };
+    assert!(count_unavailable(false) > 0 && count_unavailable(true) == 0);
 }
 
 #[test]
 fn restore_fills_an_empty_cluster() {
-    let outcome = run_valid(&shipped::scenario("aerospike/restore-empty", &[]), 0);
-    assert_eq!(["records_backed_up", "records_restored"].map(|name| counter(&outcome, name)), [50, 50]);
-    let too_late = shipped::scenario("aerospike/restore-empty", &["aerospike.restore_at='1h'".to_owned()]);
-    assert_eq!(run(&too_late, 0).violation().map(|check| check.name), Some("linearizability"));
+    for name in ["aerospike/restore-empty", "aerospike/restore-empty-sc"] {
+        let outcome = run_valid(&shipped::scenario(name, &[]), 0);
+        assert_eq!(["records_backed_up", "records_restored"].map(|name| counter(&outcome, name)), [50, 50]);
+        let reads =
+            outcome.history.events.iter().filter(|event| event.kind == Kind::Ok && event.f == Function::Read);
+        let after: Vec<&Value> = reads.rev().take(50).map(|event| &event.value).collect();
+        // The restore adds 10^12 to each value.
+        assert!(
+            after.iter().all(|value| matches!(value, Value::Int(1_000_000_000_000..))),
+            "{name}: {after:?}"
+        );
+    }
+    let too_late = shipped::scenario("aerospike/restore-empty", &["aerospike.restore_at='29s'".to_owned()]);
+    assert_eq!(find_violated_check(&too_late, 0), Some("linearizability"));
+}
+
+#[test]
+fn deletes_and_restores_can_be_measured() {
+    for contestant in shipped::contestants("aerospike/restore-running", &[]) {
+        let totals = Totals::measure(&contestant.scenario, 0..1);
+        assert_eq!([totals.lost, totals.stale], [0, 0]);
+    }
 }
 
 #[test]
@@ -293,6 +422,7 @@ fn restore_policy_selects_the_overwritten_records() {
     let [unique, generation, all] = ["unique", "generation", "no-generation"].map(|policy| {
         let set = [format!("aerospike.restore_policy='{policy}'")];
         let outcome = run_valid(&shipped::contestants("aerospike/restore-running", &set)[0].scenario, 0);
+        assert!(counter(&outcome, "records_resurrected") > 0);
         (counter(&outcome, "records_restored"), counter(&outcome, "records_backed_up"))
     });
     // Live generations are never lower, so two of the policies restore only deleted records.
@@ -317,14 +447,30 @@ fn migration_time_follows_the_limits() {
 }
 
 #[test]
+fn migrations_that_outlast_the_run_are_counted() {
+    let measure = |duration: &str| {
+        let text = format!(
+            "nodes = 3\nduration = '{duration}'\nclients = {{ count = 1, keys = 9, think = '200ms' }}\n\
+             faults = [{{ kind = 'crash', target = 0, at = '1s' }}]\naerospike.cold_records = 500_000"
+        );
+        let outcome = run_valid(&parse(&text).unwrap(), 0);
+        ["fill_migrations", "migrations_unfinished", "max_migration_ms"].map(|name| counter(&outcome, name))
+    };
+    let (cut, whole) = (measure("12s"), measure("100s"));
+    assert!(cut[0] == 0 && cut[2] > 6_000, "{cut:?}");
+    assert!(whole[0] > 0 && whole[0] == cut[1] && whole[1] == 0, "{cut:?} {whole:?}");
+}
+
+#[test]
 fn session_reads_can_be_stale_at_a_replaced_master() {
     let check = |mode: &str| {
         let text = format!(
-            "extends = 'split.toml'\ncheck.levels = ['linearizable']\naerospike.read_mode_sc = '{mode}'\n\
+            "extends = 'split.toml'\ncheck.levels = ['linearizable']\n\
+             contestant = [{{ name = 'sc', aerospike.read_mode_sc = '{mode}' }}, {{ name = 'unused' }}]\n\
              faults = [{{ kind = 'partition', isolate = 'region:west', at = '5s', for = '15s' }},\n\
              {{ kind = 'stop_clock', target = 'region:west', at = '5s', for = '15s' }}]"
         );
-        run(&shipped::read_as("aerospike/stale", &text, &[])[0].scenario, 0).verdict
+        run(&read_beside(&text), 0).verdict
     };
     assert_eq!(["linearize", "session"].map(check), [Verdict::Valid, Verdict::Invalid]);
 }
@@ -339,6 +485,11 @@ fn impossible_settings_are_rejected() {
         ("aerospike = { backup_at = '2s', restore_at = '1s' }", "a restore needs a backup"),
         ("aerospike.heartbeat_interval = '0s'", "heartbeat_interval"),
         ("aerospike.migrate_threads = 0", "migrate_threads"),
+        ("aerospike.racks_from_topology = true", "has no `[topology]`"),
+        ("duration = '5s'\naerospike.restore_at = '5s'", "the run ends at 5s"),
+        ("aerospike.conflict_resolution = 'last-update-time'", "no effect unless `mode` is \"ap\""),
+        ("aerospike = { mode = 'ap', read_mode_sc = 'session' }", "no effect unless `mode` is \"sc\""),
+        ("aerospike.flush_interval = '5s'", "no effect unless `commit_to_device` is false"),
     ] {
         let found = parse(text).unwrap_err();
         assert!(found.contains(error), "{found}");
@@ -346,15 +497,31 @@ fn impossible_settings_are_rejected() {
 }
 
 #[test]
+fn only_settings_of_a_server_can_differ_between_nodes() {
+    let spec = registry::specs().into_iter().find(|spec| spec.name == "aerospike").unwrap();
+    let can_differ = |key: &&str| {
+        let found = parse(&format!("node_settings = [{{ nodes = [1], set = {{ {key} = 1 }} }}]"));
+        !found.is_err_and(|error| error.contains("cannot differ between nodes"))
+    };
+    let keys: Vec<&str> = spec.section.keys.iter().map(|key| key.name).filter(can_differ).collect();
+    assert_eq!(
+        keys.join(" "),
+        "heartbeat_interval heartbeat_timeout transaction_timeout commit_to_device flush_interval \
+         migrate_threads migrate_max_incoming migrate_fill_delay migrate_rate"
+    );
+}
+
+#[test]
 fn extreme_settings_cause_no_violation() {
     for settings in [
         "nodes = 1",
         "nodes = 2\naerospike.mode = 'ap'\naerospike.replication_factor = 1",
-        "aerospike = { heartbeat_interval = '1h', heartbeat_timeout = 1000, flush_interval = '1us' }",
+        "aerospike = { heartbeat_interval = '1h', heartbeat_timeout = 1000 }",
+        "aerospike = { commit_to_device = false, flush_interval = '1us' }",
         "aerospike = { heartbeat_interval = '10ms', heartbeat_timeout = 3, transaction_timeout = '1us' }",
         "aerospike = { cold_records = 1000000000, record_size = 8388608, migrate_rate = 1000 }",
         "aerospike = { delete_one_in = 1, backup_at = '0s', restore_at = '0s' }",
-        "node_settings = [{ nodes = [1], set = { mode = 'ap', heartbeat_interval = '50ms' } }]",
+        "node_settings = [{ nodes = [1], set = { commit_to_device = false, heartbeat_interval = '50ms' } }]",
     ] {
         let text = format!(
             "duration = '8s'\nfaults = [{{ kind = 'crash', target = 0, at = '1s', for = '1s' }}]\n{settings}"

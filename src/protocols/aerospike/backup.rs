@@ -14,6 +14,9 @@ use crate::history::{Event, Function, Kind, Value};
 use crate::process::RequestId;
 use crate::workload::{Answer, WorkloadConfig};
 
+/// Attempt `n` to restore a record adds `n` times this number to the value, because the measures need unique values.
+const RESTORE_MARK: i64 = 1_000_000_000_000;
+
 pub(super) struct BackupTool {
     /// The scans of the remaining partitions, followed by the writes of the scanned records.
     commands: VecDeque<Command>,
@@ -44,13 +47,15 @@ impl BackupTool {
     /// Gives up the pending command, if any, and sends the first remaining command.
     pub(super) fn on_timer(&mut self, router: &mut Router, ctx: &mut ClientCtx) {
         self.end_request(Kind::Info, ctx);
-        let Some(&command) = self.commands.front() else { return };
-        if command.is_write() {
+        let Some(command) = self.commands.front_mut() else { return };
+        if let Command::Restore { value, .. } = command {
             let Some(start) = self.restore_at else { return };
             if ctx.now() < start {
                 return ctx.set_timer(BACKUP, start.since(ctx.now()));
             }
+            *value = value.saturating_add(RESTORE_MARK);
         }
+        let command = *command;
         (self.is_pending, self.requests) = (true, self.requests + 1);
         self.record(Kind::Invoke, ctx);
         router.send(NodeId(0), RequestId::from_lane_and_number(Self::LANE, self.requests), command, ctx);
@@ -64,8 +69,10 @@ impl BackupTool {
         match response {
             Response::Scanned(records) => {
                 self.is_pending = false;
-                self.commands.extend(records.iter().filter_map(|&(key, record)| {
-                    Some(Command::Restore { key, value: record.value?, generation: record.generation })
+                self.commands.extend(records.iter().map(|&(key, record)| Command::Restore {
+                    key,
+                    value: record.value,
+                    generation: record.generation,
                 }));
             }
             Response::Done(Answer::Written) => self.end_request(Kind::Ok, ctx),

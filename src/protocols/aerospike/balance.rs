@@ -4,7 +4,7 @@
 //!
 //! **Why SC is safe.** A write commits only on all replicas of its cluster, and a node rejects the writes of
 //! earlier clusters once it has reported its versions. Each rule of availability ensures that the cluster
-//! contains a replica of every earlier regime that could still commit, and a copy of every committed write:
+//! contains a replica of every earlier regime that could still commit, and a replica with every committed write:
 //!
 //! | rule | reason |
 //! |---|---|
@@ -14,6 +14,8 @@
 //!
 //! Any two such clusters share a node, so their regimes are ordered. A node that may have lost data evades: it
 //! counts as missing until migrations have restored all replicas.
+
+use std::rc::Rc;
 
 use super::config::{Bug, Config};
 use super::layout::Layout;
@@ -44,7 +46,45 @@ pub(super) enum Content {
     Full,
 }
 
-/// Summarizes the versions of a partition. In a large cluster, most members have no data of the partition.
+impl Version {
+    /// The version of a node without data.
+    pub(super) fn dropped(self) -> Self {
+        Version { promised: self.promised, ..Version::default() }
+    }
+}
+
+/// The versions of all partitions, run-length encoded. In a large cluster, a node has no data of most partitions.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct VersionRuns(Rc<[(usize, Version)]>);
+
+impl VersionRuns {
+    /// Each run stores the index after its last partition.
+    pub(super) fn new(versions: &[Version]) -> Self {
+        let mut end = 0;
+        let encode = |run: &[Version]| {
+            end += run.len();
+            (end, run[0])
+        };
+        VersionRuns(versions.chunk_by(Version::eq).map(encode).collect())
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.last().map_or(0, |(end, _)| *end)
+    }
+
+    pub(super) fn get(&self, index: usize) -> Version {
+        self.0[self.0.partition_point(|(end, _)| *end <= index)].1
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Version> {
+        let mut start = 0;
+        self.0.iter().flat_map(move |(end, version)| {
+            std::iter::repeat_n(version, end - std::mem::replace(&mut start, *end))
+        })
+    }
+}
+
+/// Summarizes the versions of a partition.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Census {
     with_data: NodeSet,
@@ -61,6 +101,20 @@ impl Census {
         if version.is_evading {
             self.evading = self.evading.with(node);
         }
+    }
+
+    /// In SC, returns the full replicas if the partition with the index `index` is available.
+    pub(super) fn apply_rules(
+        &self,
+        config: &Config,
+        layout: &Layout,
+        index: usize,
+        members: NodeSet,
+        version: &impl Fn(NodeId) -> Version,
+    ) -> Option<NodeSet> {
+        let full = find_full_replicas(config, self.with_data, self.latest_regime, version);
+        let is_available = is_available(config, layout, index, [members, members - self.evading, full]);
+        (is_available || config.has_bug(Bug::IgnoresRoster)).then_some(full)
     }
 }
 
@@ -105,20 +159,15 @@ impl Plan {
         layout: &Layout,
         index: usize,
         members: NodeSet,
-        Census { with_data, evading, latest_regime }: Census,
+        census: Census,
         version: &impl Fn(NodeId) -> Version,
     ) -> Option<Self> {
+        let Census { with_data, evading, .. } = census;
         let order = layout.list_succession(index, members);
         let replicas = layout.select_replicas(&order);
         let empty = replicas - with_data;
         let (working_master, duplicates, full, substitutes) = if config.is_consistent() {
-            let full = find_full_replicas(config, with_data, latest_regime, version);
-            let trusted = members - evading;
-            if !is_available(config, layout, index, [members, trusted, full])
-                && !config.has_bug(Bug::IgnoresRoster)
-            {
-                return None;
-            }
+            let full = census.apply_rules(config, layout, index, members, version)?;
             let first_full = order.iter().copied().find(|node| full.contains(*node));
             let duplicates = if first_full.is_some() { NodeSet::EMPTY } else { with_data.without(order[0]) };
             (first_full.unwrap_or(order[0]), duplicates, full, replicas - layout.roster_replicas(index))
@@ -152,6 +201,14 @@ impl Plan {
         }
     }
 
+    /// The number of nodes to which `node` migrates the partition.
+    pub(super) fn count_emigrations(&self, node: NodeId) -> u32 {
+        match node == self.final_master {
+            true => self.immigrants.without(node).len(),
+            false => self.list_sources(self.final_master).contains(node).into(),
+        }
+    }
+
     /// The version of `node` after the rebalance.
     pub(super) fn advance_version(
         &self,
@@ -164,7 +221,7 @@ impl Plan {
         let (is_master, is_replica) = (node == self.working_master, self.replicas.contains(node));
         let has_duplicates = !self.duplicates.is_empty();
         let content = match is_replica || is_master {
-            false if self.immigrants.is_empty() => Content::Nothing,
+            false if self.immigrants.is_empty() => return old.dropped(),
             false if old.content == Content::Nothing => return old,
             // In AP, a master is full by definition, and so is each duplicate within its own lineage.
             _ if has_duplicates && !config.is_consistent() && (is_master || old.content == Content::Full) => {
@@ -220,7 +277,7 @@ fn choose_available_master(order: &[NodeId], version: &impl Fn(NodeId) -> Versio
     }
 }
 
-/// Selects one node of each other lineage, and every subset whose lineage has no full version.
+/// Selects one node of each other lineage, and every subset of a lineage without a full version.
 fn find_duplicates(order: &[NodeId], master: NodeId, version: &impl Fn(NodeId) -> Version) -> NodeSet {
     let (mut lineages, mut duplicates) = (Vec::new(), NodeSet::EMPTY);
     for content in [Content::Full, Content::Subset] {
@@ -237,7 +294,7 @@ fn find_duplicates(order: &[NodeId], master: NodeId, version: &impl Fn(NodeId) -
 #[cfg(test)]
 mod tests {
     use super::super::config::Mode;
-    use super::super::layout::PARTITIONS;
+    use super::super::layout::{PARTITIONS, Racks};
     use super::*;
     use crate::base::keys::Settings;
 
@@ -263,7 +320,8 @@ mod tests {
 
     /// Returns the mean percentage of available partitions for each number of members.
     fn check_all_subclusters(nodes: u32) -> Vec<usize> {
-        let (config, layout) = (create_config(nodes, Mode::Consistent), Layout::new(nodes, 2, 1, None));
+        let (config, layout) =
+            (create_config(nodes, Mode::Consistent), Layout::new(nodes, 2, Racks::modulo(nodes, 1), None));
         let mut counts = vec![(0, 0); nodes as usize];
         for subset in 1..1_u32 << nodes {
             let members = layout.roster.filter(|node| subset >> node.0 & 1 == 1);
@@ -295,7 +353,8 @@ mod tests {
     /// Partition 0 has the succession list n2, n0, n1, n4, n3.
     #[test]
     fn available_mode_selects_masters_and_duplicates() {
-        let (config, layout) = (create_config(5, Mode::Available), Layout::new(5, 2, 1, None));
+        let (config, layout) =
+            (create_config(5, Mode::Available), Layout::new(5, 2, Racks::modulo(5, 1), None));
         let plan = |members, versions: [Version; 3]| {
             let version = |node: NodeId| versions.get(node.index()).copied().unwrap_or_default();
             let plan = create_plan(&config, &layout, 0, members, version).unwrap();

@@ -1,4 +1,4 @@
-//! An Aerospike client: a `ServiceClient` whose requests follow a partition map.
+//! An Aerospike client: a `ServiceClient` that routes its requests with a partition map.
 //!
 //! The client asks every node for its partitions once in each `tend_interval`, so its map may be old. The
 //! client repeats reads and rejected writes until `clients.timeout`. It never repeats a write that is in doubt.
@@ -12,8 +12,9 @@ use super::exchange::REGIME_STEP;
 use super::layout::{Layout, PartitionId};
 use super::message::{Command, Request, Response, Serial};
 use super::node::Aerospike;
+use super::rollback::Rollbacks;
 use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime, mix_bits};
-use crate::history::{Event, Function, Kind, Value};
+use crate::history::{Event, Kind};
 use crate::process::{Client, ClientContext, ClientHost, ClientTimer, RequestId};
 use crate::workload::{Operation, Reply, Service, ServiceClient, WorkloadConfig};
 
@@ -31,17 +32,26 @@ pub(super) struct AerospikeClient {
     workload: ServiceClient<CommandService>,
     router: Router,
     backup: Option<BackupTool>,
+    rollbacks: Rollbacks,
+    clients: u64,
 }
 
 impl AerospikeClient {
-    pub(super) fn all(config: Config, layout: &Rc<Layout>, workload: &WorkloadConfig) -> Vec<Self> {
+    pub(super) fn all(
+        config: Config,
+        layout: &Rc<Layout>,
+        workload: &WorkloadConfig,
+        rollbacks: &Rollbacks,
+    ) -> Vec<Self> {
         let create = |(number, client)| AerospikeClient {
             workload: client,
             router: Router::new(config, Rc::clone(layout)),
             backup: (number == 0 && config.backup_at.is_some())
                 .then(|| BackupTool::new(config, layout, workload)),
+            rollbacks: rollbacks.clone(),
+            clients: workload.clients.into(),
         };
-        ServiceClient::all(CommandService, workload, config.nodes)
+        ServiceClient::all(CommandService { delete_one_in: config.delete_one_in }, workload, config.nodes)
             .into_iter()
             .enumerate()
             .map(create)
@@ -61,6 +71,7 @@ impl Client<Aerospike> for AerospikeClient {
 
     fn on_response(&mut self, from: NodeId, id: RequestId, response: Response, ctx: &mut ClientCtx) {
         let Some((asked, response)) = self.router.on_response(from, id, response, ctx) else { return };
+        self.rollbacks.record(self.clients, ctx);
         match &mut self.backup {
             Some(backup) if id.lane() == BackupTool::LANE => {
                 backup.on_response(response, &mut self.router, ctx);
@@ -102,7 +113,9 @@ pub(super) struct Router {
 struct Owner {
     node: Option<NodeId>,
     regime: u32,
-    /// Number of claims with a lower regime since the partition has had no owner.
+    /// The map in which `node` claimed the partition.
+    serial: Serial,
+    /// Number of claims with a lower regime since no node has claimed the known regime.
     ignored_claims: u32,
 }
 
@@ -126,8 +139,12 @@ struct Attempt {
 
 impl Router {
     fn new(config: Config, layout: Rc<Layout>) -> Self {
-        let owner =
-            |index| Owner { node: Some(layout.roster_master(index)), regime: REGIME_STEP, ignored_claims: 0 };
+        let owner = |index| Owner {
+            node: Some(layout.roster_master(index)),
+            regime: REGIME_STEP,
+            serial: Serial::default(),
+            ignored_claims: 0,
+        };
         let map = (0..layout.partitions.len()).map(owner).collect();
         let connections = vec![Connection::default(); config.nodes as usize];
         Router { config, layout, map, connections, attempts: BTreeMap::new(), attempt_count: 0 }
@@ -202,23 +219,35 @@ impl Router {
             let is_reset =
                 owner.ignored_claims >= MAX_FAILED_POLLS && !self.config.has_bug(Bug::KeepsLostRegime);
             if regime >= owner.regime || is_reset || !self.config.is_consistent() {
-                *owner = Owner { node: Some(from), regime, ignored_claims: 0 };
-            } else if owner.node.is_none() {
-                owner.ignored_claims += 1;
-                connection.has_map = false;
+                *owner = Owner { node: Some(from), regime, serial, ignored_claims: 0 };
+                continue;
             }
+            let is_claimed =
+                owner.node.is_some_and(|node| self.connections[node.index()].serial == owner.serial);
+            owner.ignored_claims = if is_claimed { 0 } else { owner.ignored_claims.saturating_add(1) };
+            self.connections[from.index()].has_map = false;
         }
-    }
-
-    fn is_delete(&self, value: i64) -> bool {
-        mix_bits(value as u64).checked_rem(self.config.delete_one_in) == Some(0)
     }
 }
 
 #[derive(Clone, Copy)]
-struct CommandService;
+struct CommandService {
+    delete_one_in: u64,
+}
 
 impl Service<Aerospike> for CommandService {
+    /// The values of the workload are positive.
+    fn offer(&self, drawn: Operation, _: i64, _: SimTime) -> Operation {
+        match drawn {
+            Operation::Write { key, value }
+                if mix_bits(value as u64).checked_rem(self.delete_one_in) == Some(0) =>
+            {
+                Operation::Write { key, value: -value }
+            }
+            _ => drawn,
+        }
+    }
+
     /// The router sets the attempt and the incarnation.
     fn request(&self, _: u32, _: u32, operation: Operation) -> Request {
         Request::Execute { command: Command::from_operation(operation), attempt: 0, incarnation: 0 }
@@ -233,7 +262,7 @@ impl Service<Aerospike> for CommandService {
     }
 }
 
-/// Passes the requests of the `ServiceClient` through the router, and turns some writes into deletes.
+/// Passes the requests of the `ServiceClient` through the router.
 struct RoutingContext<'a, 'b> {
     ctx: &'a mut ClientCtx<'b>,
     router: &'a mut Router,
@@ -241,19 +270,11 @@ struct RoutingContext<'a, 'b> {
 
 impl ClientHost<Aerospike> for RoutingContext<'_, '_> {
     fn send(&mut self, to: NodeId, id: RequestId, request: Request) {
-        let Request::Execute { mut command, .. } = request else { return self.ctx.send(to, id, request) };
-        if let Command::Write { value, .. } = &mut command {
-            *value = value.filter(|value| !self.router.is_delete(*value));
-        }
+        let Request::Execute { command, .. } = request else { return self.ctx.send(to, id, request) };
         self.router.send(to, id, command, self.ctx);
     }
 
     fn record(&mut self, mut event: Event) {
-        if event.f == Function::Write
-            && matches!(event.value, Value::Int(value) if self.router.is_delete(value))
-        {
-            event.value = Value::Nil;
-        }
         if event.kind == Kind::Info && self.router.config.has_bug(Bug::OmitsInDoubtFlag) {
             event.kind = Kind::Fail;
         }

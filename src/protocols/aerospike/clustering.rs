@@ -11,7 +11,8 @@
 
 use super::config::{Config, RESEND_TICKS};
 use super::heartbeat::Heartbeats;
-use super::message::{Cluster, ClusterKey, ClusteringMessage, Message, Sequence};
+use super::message::{Cluster, ClusterKey, ClusteringMessage, Fabric, Sequence};
+use super::monitor::Event;
 use super::node::Ctx;
 use super::node_set::NodeSet;
 use crate::base::{Draw, NodeId, mix_bits};
@@ -79,6 +80,10 @@ impl Clustering {
         if let Some(proposal) = &mut self.proposal {
             proposal.age += 1;
             if proposal.age > self.quantum / 2 {
+                let is_decided = proposal.sequence == self.learned;
+                if !is_decided {
+                    ctx.observe(Event::RoundTimedOut { members: proposal.members });
+                }
                 self.proposal = None;
             } else if proposal.age.is_multiple_of(RESEND_TICKS) {
                 self.send_proposal(ctx);
@@ -131,7 +136,7 @@ impl Clustering {
         }
     }
 
-    /// Returns the members of the best other cluster whose nodes are all connected to `nodes`.
+    /// Returns the members of the best other cluster that is fully connected to `nodes`.
     fn find_joinable_cluster(&self, nodes: NodeSet, heartbeats: &Heartbeats) -> Option<NodeSet> {
         let neighbours = heartbeats.list_neighbours(self.id) - nodes;
         let principals =
@@ -189,11 +194,7 @@ impl Clustering {
         let hash = mix_bits(mix_bits(sequence.0.as_ns()) ^ (self.incarnation << 8 | u64::from(self.id.0)));
         let cluster = Cluster { key: ClusterKey(hash >> 16 | 1 << 47), members: proposal.members };
         for &(node, incarnation) in &proposal.acceptances[1..] {
-            send(
-                node,
-                ClusteringMessage::PaxosLearn { sequence, cluster: Box::new(cluster), incarnation },
-                ctx,
-            );
+            send(node, ClusteringMessage::PaxosLearn { sequence, cluster, incarnation }, ctx);
         }
         self.learn(sequence, cluster);
     }
@@ -250,7 +251,7 @@ impl Clustering {
             }
             PaxosNack(sequence) => drop(self.proposal.take_if(|proposal| proposal.sequence == sequence)),
             PaxosLearn { sequence, cluster, incarnation } if incarnation == self.incarnation => {
-                self.learn(sequence, *cluster);
+                self.learn(sequence, cluster);
             }
             PaxosLearn { .. } => {}
         }
@@ -273,5 +274,5 @@ fn rank(members: NodeSet) -> (u32, Option<NodeId>) {
 
 /// Clustering keeps no state on the disk, so its messages wait for no sync.
 fn send(to: NodeId, message: ClusteringMessage, ctx: &mut Ctx) {
-    ctx.send_now(to, Message::Clustering(message));
+    ctx.send_now(to, Fabric::Clustering(message).into());
 }

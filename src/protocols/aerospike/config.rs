@@ -3,7 +3,9 @@
 use super::moments;
 use super::node_set::NodeSet;
 use crate::base::SimDuration;
-use crate::base::keys::{Key, KeyKind, KeyProblem, Section, Variation, VariedValue, choices, settings};
+use crate::base::keys::{
+    Key, KeyKind, KeyProblem, Section, Settings, Variation, VariedValue, choices, settings,
+};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::ms;
@@ -13,8 +15,7 @@ use crate::protocols::setting_problems::check_node_count;
 pub(super) const SECTION: Section = Section {
     name: "aerospike",
     doc: "Settings of an Aerospike cluster with one namespace, and of its clients. The roster contains all \
-          nodes. `[[node_settings]]` cannot change `mode`, `replication_factor`, `racks`, `all_partitions` and \
-          `conflict_resolution`.",
+          nodes.",
     keys: concat_slices![Config::KEYS, &[Key::moments(moments::ALL)]],
 };
 
@@ -59,7 +60,7 @@ choices! {
 }
 
 choices! {
-    /// The guarantee of a read in SC.
+    /// The consistency level of a read in SC.
     pub(super) enum ReadModeSc {
         /// All replicas confirm the regime of the master.
         Linearize = "linearize",
@@ -91,16 +92,21 @@ settings! {
         /// Number of nodes in the roster.
         pub(super) nodes: u32 => nodes;
         /// With "sc" (strong consistency), at most one side of a split serves a partition. With "ap", every
-        /// side serves all partitions, and a merge discards conflicting writes.
+        /// side serves all partitions, and a merge discards conflicting writes. The value must be the same on
+        /// all nodes.
         pub(super) mode: Mode = "sc";
         /// Number of replicas of each partition, including the master. The default is 2, or 1 with a single
         /// node.
         pub(super) replication_factor: u32 = nodes.min(2), KeyKind::count(1..=128, "replicas");
         /// Number of racks. Node i is in rack i modulo `racks`. The replicas of a partition are in different
-        /// racks if possible.
+        /// racks if possible. The value must be the same on all nodes.
         pub(super) racks: u32 = 1, KeyKind::count(1..=128, "racks");
+        /// If true, each place of `[topology]` is a rack, and `racks` must not be set. The value must be the
+        /// same on all nodes.
+        pub(super) racks_from_topology: bool = false;
         /// If true, the nodes balance and migrate all 4,096 partitions. If false, they skip the partitions
-        /// that contain no key of the clients, which makes runs faster and migrations shorter.
+        /// that contain no key of the clients, which makes runs faster and migrations shorter. The value must
+        /// be the same on all nodes.
         pub(super) all_partitions: bool = false;
         /// Interval between the heartbeats of a node. All other timeouts of a node are rounded up to half of
         /// this interval.
@@ -115,15 +121,17 @@ settings! {
         /// Interval at which a node writes its records to the disk, if `commit_to_device` is false.
         pub(super) flush_interval: SimDuration = "1s", KeyKind::TIMEOUT;
         /// In AP, selects the version of a record that survives a merge: the one with the higher
-        /// "generation", or the one with the later "last-update-time".
+        /// "generation", or the one with the later "last-update-time". The value must be the same on all
+        /// nodes.
         pub(super) conflict_resolution: ConflictResolution = "generation";
         /// In AP, the master responds to a write after "all" replicas have stored it, or after only the
-        /// "master" has.
+        /// "master" has. The value must be the same on all nodes.
         pub(super) commit_level: CommitLevel = "all";
-        /// In AP, a read uses the master's record ("one"), or first asks "all" duplicates.
+        /// In AP, a read uses the master's record ("one"), or first asks "all" duplicates. The value must be
+        /// the same on all nodes.
         pub(super) read_mode_ap: ReadModeAp = "one";
-        /// In SC, "linearize" makes the replicas confirm the master's regime for each read. With "session",
-        /// a replaced master can return stale values.
+        /// In SC, "linearize" makes the replicas confirm the master's regime for each read. With "session", a
+        /// replaced master can return stale values. The value must be the same on all nodes.
         pub(super) read_mode_sc: ReadModeSc = "linearize";
         /// Maximum number of partitions that a node sends at the same time.
         pub(super) migrate_threads: usize = 1, KeyKind::count(1..=100, "migrations");
@@ -134,23 +142,26 @@ settings! {
         pub(super) migrate_fill_delay: SimDuration = "0s", DELAY;
         /// Rate of one migration.
         pub(super) migrate_rate: u64 = 50_000_000, KeyKind::count(1_000..=1_000_000_000_000, "bytes per second");
-        /// Size of a record in a migration.
+        /// Size of a record in a migration. The value must be the same on all nodes.
         pub(super) record_size: u64 = 1_000, KeyKind::count(1..=8_388_608, "bytes");
         /// Number of further records in each partition, which clients never use. These records only make
-        /// migrations longer.
+        /// migrations longer. The value must be the same on all nodes.
         pub(super) cold_records: u64 = 0, KeyKind::count(0..=1_000_000_000, "records");
-        /// Interval at which a client asks every node for changes of the partition map.
+        /// Interval at which a client asks every node for changes of the partition map. The value must be the
+        /// same on all nodes.
         pub(super) tend_interval: SimDuration = "1s", INTERVAL;
         /// Clients replace about one of so many writes with a durable delete. With 0, clients delete nothing.
+        /// The history shows a delete as the write of a negative value. The value must be the same on all
+        /// nodes.
         pub(super) delete_one_in: u64 = 0, KeyKind::count(0..=1_000_000, "writes");
         /// Time at which the first client restores the backup, or later if the backup is still running. By
-        /// default, there is no restore.
+        /// default, there is no restore. The value must be the same on all nodes.
         pub(super) restore_at: Option<SimDuration> = None, DELAY;
         /// Time at which the first client starts a backup. By default, the backup starts at half of
-        /// `restore_at`, and there is no backup without a restore.
+        /// `restore_at`, and there is no backup without a restore. The value must be the same on all nodes.
         pub(super) backup_at: Option<SimDuration> = restore_at.map(|at| SimDuration::from_ns(at.as_ns() / 2)), DELAY;
         /// A restore overwrites records with a lower "generation" than in the backup, all records
-        /// ("no-generation"), or no existing record ("unique").
+        /// ("no-generation"), or no existing record ("unique"). The value must be the same on all nodes.
         pub(super) restore_policy: RestorePolicy = "generation";
         /// The enabled planted bugs.
         pub(super) bugs: AerospikeBugs => AerospikeBugs::from_names(bugs);
@@ -196,12 +207,6 @@ impl Config {
         detection.min(SimDuration::from_secs(5).max(self.heartbeat_interval * 2))
     }
 
-    /// Takes the settings that all nodes must share from `cluster`.
-    pub(super) fn with_shared_settings(self, cluster: &Config) -> Self {
-        let Config { mode, replication_factor, racks, all_partitions, conflict_resolution, .. } = *cluster;
-        Config { mode, replication_factor, racks, all_partitions, conflict_resolution, ..self }
-    }
-
     pub(super) fn problems(&self) -> Vec<KeyProblem> {
         let Config { nodes, replication_factor, racks, .. } = *self;
         let mut problems = Vec::from_iter(check_node_count(nodes, NodeSet::CAPACITY));
@@ -221,7 +226,45 @@ impl Config {
             problems
                 .push(KeyProblem::new("restore_at", "a restore needs a backup: set an earlier `backup_at`"));
         }
+        if self.racks_from_topology && racks > 1 {
+            let message = "the topology already defines the racks: remove `racks`";
+            problems.push(KeyProblem::new("racks", message).conflicting_with("racks_from_topology"));
+        }
         problems
+    }
+
+    /// Lists the keys that differ from their defaults, but have no effect with the other settings.
+    pub(super) fn list_unused_settings(&self) -> Vec<KeyProblem> {
+        let default = Config::from_settings(&Settings::default(), self.nodes, &[]);
+        let (sc, is_synced, has_no_restore) =
+            (self.is_consistent(), self.commit_to_device, self.restore_at.is_none());
+        let keys = [
+            (
+                "conflict_resolution",
+                sc && self.conflict_resolution != default.conflict_resolution,
+                "mode",
+                "\"ap\"",
+            ),
+            ("read_mode_ap", sc && self.read_mode_ap != default.read_mode_ap, "mode", "\"ap\""),
+            ("read_mode_sc", !sc && self.read_mode_sc != default.read_mode_sc, "mode", "\"sc\""),
+            (
+                "flush_interval",
+                is_synced && self.flush_interval != default.flush_interval,
+                "commit_to_device",
+                "false",
+            ),
+            (
+                "restore_policy",
+                has_no_restore && self.restore_policy != default.restore_policy,
+                "restore_at",
+                "set",
+            ),
+        ];
+        let describe = |(key, _, other, value)| {
+            let message = format!("this key has no effect unless `{other}` is {value}");
+            KeyProblem::new(key, message).conflicting_with(other).mark_unused_setting()
+        };
+        keys.into_iter().filter(|(_, is_unused, ..)| *is_unused).map(describe).collect()
     }
 }
 
@@ -239,8 +282,12 @@ pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("conflict_resolution", &[VariedValue::Word("last-update-time")]),
     Variation::new("commit_level", &[VariedValue::Word("master")]),
     Variation::new("read_mode_ap", &[VariedValue::Word("all")]),
-    // The command `revive` accepts the loss of unflushed records.
-    Variation { unless: &["admin"], ..Variation::new("commit_to_device", &[VariedValue::Flag(false)]) },
+    // Without `commit_to_device`, a few crashes leave dead partitions, so only one seed in six buffers its writes.
+    Variation::new(
+        "commit_to_device",
+        &[VariedValue::Flag(false), VariedValue::Flag(true), VariedValue::Flag(true)],
+    ),
+    Variation::new("delete_one_in", &[VariedValue::Count(4)]),
 ];
 
 planted_bugs! {
@@ -266,7 +313,7 @@ planted_bugs! {
         AcceptsOldRegime = "aerospike/accepts-old-regime",
         /// If clock skew prevents the re-replication of a record, the record blocks its partition forever.
         StaysReReplicating = "aerospike/stays-re-replicating",
-        /// The skew check includes joining nodes, whose hybrid clocks have not caught up with the cluster.
+        /// The skew check includes joining nodes, although their hybrid clocks are still behind the cluster.
         CountsSkewOfOrphans = "aerospike/counts-skew-of-orphans",
         /// A client keeps its regimes after the cluster has lost them, and ignores all new masters.
         KeepsLostRegime = "aerospike/keeps-lost-regime",
@@ -286,7 +333,6 @@ planted_bugs! {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::keys::Settings;
 
     #[test]
     fn default_timers_match_the_server() {

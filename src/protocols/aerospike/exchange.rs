@@ -7,12 +7,15 @@
 //! A node serves no transaction and no migration during an exchange, so its report stays true. The principal
 //! commits when all members are ready. A further cluster change abandons the exchange.
 
-use super::balance::{Census, Content, Plan};
-use super::message::{Broadcast, Cluster, ClusterKey, ExchangeMessage, Message, Report};
+use std::rc::Rc;
+
+use super::balance::{Content, VersionRuns};
+use super::message::{Broadcast, Cluster, ClusterKey, ExchangeMessage, Fabric, Report};
 use super::moments;
 use super::monitor::Event;
-use super::node::{Aerospike, Ctx, Role};
+use super::node::{Aerospike, Ctx};
 use super::node_set::NodeSet;
+use super::roles::{Plans, Roles};
 use crate::base::NodeId;
 
 /// A rebalance skips a regime, which a final master uses after it has replaced the acting master.
@@ -38,7 +41,7 @@ pub(super) struct Rebalance {
     pub(super) regime: u32,
     /// The cluster of the last rebalance, if it is the same for all members.
     pub(super) previous: Option<ClusterKey>,
-    pub(super) plans: Vec<Option<Plan>>,
+    pub(super) plans: Rc<Plans>,
 }
 
 impl Exchange {
@@ -52,7 +55,7 @@ impl Exchange {
     }
 
     fn send(&self, to: NodeId, message: ExchangeMessage, ctx: &mut Ctx) {
-        ctx.send(to, Message::Exchange(self.cluster.key, message));
+        ctx.send(to, Fabric::Exchange(self.cluster.key, message).into());
     }
 
     fn send_report(&self, to: NodeId, needs_response: bool, ctx: &mut Ctx) {
@@ -82,7 +85,7 @@ impl Aerospike {
         ctx.report_moment(&moments::CLUSTER_CHANGED, cluster.principal());
         ctx.observe(Event::ClusterChanged { cluster: cluster.key, members: cluster.members });
         let mut reports = vec![None; self.config.nodes as usize];
-        let (regime, versions) = (self.storage.regime(), self.storage.versions().to_vec());
+        let (regime, versions) = (self.storage.regime(), VersionRuns::new(self.storage.versions()));
         reports[self.id.index()] =
             Some(Broadcast::new(Report { previous: self.cluster.key, regime, versions }));
         let (missing_reports, ready) = (cluster.members.without(self.id), NodeSet::EMPTY);
@@ -121,21 +124,9 @@ impl Aerospike {
         }
         let regime = reports.iter().flatten().map(|report| report.regime).max().unwrap_or(0) + REGIME_STEP;
         let is_common = reports.iter().flatten().all(|report| report.previous == self.cluster.key);
-        let mut censuses = vec![Census::default(); self.roles.len()];
-        for (node, report) in (0..).map(NodeId).zip(reports) {
-            let versions = report.iter().flat_map(|report| &report.versions);
-            versions.zip(&mut censuses).for_each(|(version, census)| census.add(node, version));
-        }
-        let plan = |index: usize| {
-            let version =
-                |node: NodeId| reports[node.index()].as_ref().expect("all members reported").versions[index];
-            Plan::new(&self.config, &self.layout, index, cluster.members, censuses[index], &version)
-        };
-        let plans: Vec<_> = (0..self.roles.len()).map(plan).collect();
+        let plans = self.planner.plan(&self.config, &self.layout, reports);
         let principal = cluster.principal();
-        self.storage.update_versions(regime, ctx, |index, version| {
-            version.promised = if plans[index].is_some() { regime } else { version.promised };
-        });
+        self.storage.promise(regime, &plans.unavailable, ctx);
         let previous = is_common.then_some(self.cluster.key);
         self.exchange.phase = Phase::ReadyToCommit(Rebalance { regime, previous, plans });
         ctx.report_moment(&moments::READY_TO_COMMIT, principal);
@@ -161,6 +152,9 @@ impl Aerospike {
             Phase::ReadyToCommit(rebalance) => {
                 self.rebalance(&rebalance, ctx);
                 ctx.report_moment(&moments::REBALANCED, self.cluster.principal());
+                if self.has_dead_partitions() && self.cluster.principal() == Some(self.id) {
+                    ctx.report_moment(&moments::DEAD_PARTITIONS, None);
+                }
             }
             other => self.exchange.phase = other,
         }
@@ -173,25 +167,34 @@ impl Aerospike {
     ) {
         self.cluster = self.exchange.cluster;
         self.map_changes += 1;
+        self.is_revived = false;
         let Cluster { key, members } = self.cluster;
-        self.storage.update_versions(regime, ctx, |index, version| {
-            if let Some(plan) = &plans[index] {
-                *version = plan.advance_version(&self.config, self.id, *version, key, regime);
-            }
-        });
-        let unavailable = plans.iter().zip(&self.layout.partitions).filter(|(plan, _)| plan.is_none());
-        let unavailable = unavailable.map(|(_, partition)| *partition).collect();
-        ctx.observe(Event::Rebalanced { cluster: key, previous, members, regime, unavailable });
-        for (index, plan) in plans.iter().enumerate() {
-            self.roles[index] = plan.map(|plan| Role::new(plan, self.id, regime));
-            let Some(plan) = plan else { continue };
+        self.roles = Roles::new(Rc::clone(plans), self.id, regime);
+        let own: Vec<_> = self.roles.list_own().map(|(index, role)| (index, role.plan)).collect();
+        // A node without data and without a role keeps its version, unless the node evades.
+        let versions = self.storage.versions();
+        let is_used =
+            |index: &usize| versions[*index].content != Content::Nothing || versions[*index].is_evading;
+        let indices = own.iter().map(|(index, _)| *index).filter(|index| !is_used(index));
+        let advance = |index: usize| {
+            Some((
+                index,
+                plans.get(index)?.advance_version(&self.config, self.id, versions[index], key, regime),
+            ))
+        };
+        let changes = (0..versions.len()).filter(is_used).chain(indices).filter_map(advance).collect();
+        self.storage.update_versions(regime, changes, ctx);
+        let emigrations = own.iter().map(|(_, plan)| plan.count_emigrations(self.id)).sum();
+        let unavailable = Rc::clone(&plans.unavailable);
+        ctx.observe(Event::Rebalanced { cluster: key, previous, members, regime, emigrations, unavailable });
+        for (index, plan) in own {
             if plan.working_master == self.id {
                 ctx.observe(Event::Master { partition: self.layout.partitions[index], regime });
             }
             if self.storage.versions()[index].content == Content::Full {
                 self.observe_full_replica(index, ctx);
             }
-            self.queue_first_migrations(index, plan);
+            self.queue_first_migrations(index, &plan);
         }
         self.start_migrations(ctx);
     }

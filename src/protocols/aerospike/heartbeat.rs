@@ -9,7 +9,9 @@ use crate::base::{NodeId, SimDuration, SimTime};
 pub(super) struct Heartbeats {
     /// The latest heartbeat of each node, and the tick of its arrival.
     latest: Vec<(Broadcast<Pulse>, u64)>,
-    /// This node, and the nodes whose latest heartbeat has not expired.
+    /// The heartbeats since the last tick. In a large cluster, a batch avoids a cache miss for each heartbeat.
+    received: Vec<(NodeId, Broadcast<Pulse>)>,
+    /// This node, and the nodes with an unexpired heartbeat.
     adjacent: NodeSet,
     hybrid_clock: SimTime,
 }
@@ -19,14 +21,20 @@ impl Heartbeats {
     pub(super) fn new(config: &Config, id: NodeId, cluster: Cluster) -> Self {
         let pulse = Pulse { cluster, adjacent: cluster.members, ..Pulse::default() };
         let latest = vec![(Broadcast::new(pulse), 0); config.nodes as usize];
-        Heartbeats { latest, adjacent: cluster.members.with(id), hybrid_clock: SimTime::ZERO }
+        Heartbeats {
+            latest,
+            received: Vec::new(),
+            adjacent: cluster.members.with(id),
+            hybrid_clock: SimTime::ZERO,
+        }
     }
 
     /// Expires the silent nodes, and sends a heartbeat to every node. `serial` contains the current tick.
     pub(super) fn send_pulses(&mut self, config: &Config, serial: Serial, cluster: Cluster, ctx: &mut Ctx) {
         let (id, now, timeout) = (ctx.id(), ctx.now(), config.count_ticks(config.node_timeout()));
-        let is_alive = |node: NodeId| serial.1 - self.latest[node.index()].1 <= timeout;
-        self.adjacent = self.adjacent.filter(is_alive).with(id);
+        let min_tick = serial.1.saturating_sub(timeout);
+        let silent = self.latest.iter().enumerate().filter(|(_, (_, tick))| *tick < min_tick);
+        self.adjacent = (self.adjacent - silent.map(|(node, _)| NodeId(node as u32)).collect()).with(id);
         let hybrid_clock = self.read_hybrid_clock(now);
         let clock_lag = hybrid_clock.since(now);
         let pulse =
@@ -38,14 +46,21 @@ impl Heartbeats {
     }
 
     #[inline]
-    pub(super) fn on_pulse(&mut self, from: NodeId, pulse: Broadcast<Pulse>, tick: u64, merges_clock: bool) {
-        if merges_clock {
-            self.merge_hybrid_clock(pulse.hybrid_clock);
-        }
-        let latest = &mut self.latest[from.index()];
-        if pulse.serial > latest.0.serial {
-            *latest = (pulse, tick);
-            self.adjacent = self.adjacent.with(from);
+    pub(super) fn on_pulse(&mut self, from: NodeId, pulse: Broadcast<Pulse>) {
+        self.received.push((from, pulse));
+    }
+
+    /// Applies the heartbeats that have arrived during `tick`. Only the handler of a tick reads heartbeats.
+    pub(super) fn apply_pulses(&mut self, tick: u64, merges_clock: bool) {
+        for (from, pulse) in self.received.drain(..) {
+            if merges_clock {
+                self.hybrid_clock = self.hybrid_clock.max(pulse.hybrid_clock);
+            }
+            let latest = &mut self.latest[from.index()];
+            if pulse.serial > latest.0.serial {
+                *latest = (pulse, tick);
+                self.adjacent = self.adjacent.with(from);
+            }
         }
     }
 
@@ -90,11 +105,13 @@ impl Heartbeats {
     }
 
     /// All hybrid clocks follow the fastest wall clock, so their lags differ by the skew (`skew_monitor.c`).
-    pub(super) fn measure_skew(&self, config: &Config, cluster: Cluster) -> SimDuration {
+    /// Returns the skew, and the two nodes between which it is largest.
+    pub(super) fn measure_skew(&self, config: &Config, cluster: Cluster) -> (SimDuration, NodeSet) {
         let is_member =
             |node: NodeId| cluster.members.contains(node) && self.pulse_of(node).cluster != Cluster::ORPHAN;
         let nodes = self.adjacent.filter(|node| is_member(node) || config.has_bug(Bug::CountsSkewOfOrphans));
-        let lags = || nodes.iter().map(|node| self.pulse_of(node).clock_lag);
-        lags().max().unwrap_or_default() - lags().min().unwrap_or_default()
+        let lag = |node: &NodeId| self.pulse_of(*node).clock_lag;
+        let extremes = nodes.iter().max_by_key(lag).zip(nodes.iter().min_by_key(lag));
+        extremes.map(|(max, min)| (lag(&max) - lag(&min), NodeSet::of(max).with(min))).unwrap_or_default()
     }
 }

@@ -1,11 +1,16 @@
 //! Assigns keys to partitions, and orders the nodes of each partition by rendezvous hashing.
 //!
-//! The hash is that of `partition_balance.c`, so this module does not use `placement::Placement`.
+//! `placement::Placement` uses rendezvous hashing too, but differs in two ways that matter here. It has another hash
+//! than `partition_balance.c`, so it would not predict the masters of a real cluster. It also balances all replicas
+//! over regions, zones and racks. Aerospike has one level of racks, and moves only the first replica of each rack.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use super::node_set::NodeSet;
 use crate::base::{NodeId, debug_as_number, mix_bits};
+use crate::network::topology::Topology;
+use crate::placement::Server;
 
 /// Number of partitions in every Aerospike cluster.
 pub const PARTITIONS: usize = 4_096;
@@ -25,13 +30,37 @@ impl PartitionId {
     }
 }
 
+/// The rack of each node. The racks have the numbers `0..count`.
+#[derive(Debug)]
+pub(super) struct Racks {
+    of_node: Vec<usize>,
+    count: usize,
+}
+
+impl Racks {
+    pub(super) fn modulo(nodes: u32, count: u32) -> Self {
+        Racks { of_node: (0..nodes).map(|node| (node % count) as usize).collect(), count: count as usize }
+    }
+
+    /// Each place of the topology is a rack, even if the place is a zone or a region.
+    pub(super) fn from_topology(nodes: u32, topology: Option<&Topology>) -> Self {
+        let locate = |node| {
+            let Server { region, zone, rack, .. } = Server::from_topology(NodeId(node), topology);
+            (region, zone, rack)
+        };
+        let places: BTreeSet<_> = (0..nodes).map(locate).collect();
+        let of_node = (0..nodes).map(|node| places.range(..locate(node)).count()).collect();
+        Racks { of_node, count: places.len() }
+    }
+}
+
 /// The simulated partitions, each with its succession list for the whole roster.
 #[derive(Debug)]
 pub(super) struct Layout {
     pub(super) roster: NodeSet,
     pub(super) partitions: Vec<PartitionId>,
     replication_factor: usize,
-    racks: u32,
+    racks: Racks,
     /// Maps the id of a simulated partition to its index in `partitions`.
     indices: Vec<u16>,
     successions: Vec<Vec<NodeId>>,
@@ -39,21 +68,21 @@ pub(super) struct Layout {
 
 impl Layout {
     /// Contains the partitions of the keys `0..keys`, or all partitions if `keys` is `None`.
-    pub(super) fn new(nodes: u32, replication_factor: u32, racks: u32, keys: Option<u32>) -> Self {
-        let mut partitions: Vec<PartitionId> = match keys {
-            Some(keys) => (0..keys).map(PartitionId::of_key).collect(),
-            None => (0..PARTITIONS as u16).map(PartitionId).collect(),
-        };
-        partitions.sort_unstable();
-        partitions.dedup();
+    pub(super) fn new(nodes: u32, replication_factor: u32, racks: Racks, keys: Option<u32>) -> Self {
+        let mut is_used = [keys.is_none(); PARTITIONS];
+        (0..keys.unwrap_or(0)).for_each(|key| is_used[usize::from(PartitionId::of_key(key).0)] = true);
+        let partitions: Vec<PartitionId> =
+            (0..PARTITIONS as u16).filter(|id| is_used[usize::from(*id)]).map(PartitionId).collect();
         let mut indices = vec![u16::MAX; PARTITIONS];
         (0..).zip(&partitions).for_each(|(index, id)| indices[usize::from(id.0)] = index);
         let (roster, replication_factor) = (NodeSet::all(nodes), replication_factor as usize);
         let mut layout =
             Layout { roster, partitions, replication_factor, racks, indices, successions: Vec::new() };
+        let prefixes: Vec<u64> = roster.iter().map(hash_node).collect();
         let order = |partition: &PartitionId| {
+            let suffix = hash_fnv(&u32::from(partition.0).to_le_bytes());
             let mut order: Vec<NodeId> = roster.iter().collect();
-            order.sort_by_cached_key(|node| Reverse((hash_node_and_partition(*node, *partition), *node)));
+            order.sort_by_cached_key(|node| Reverse((finish_hash(prefixes[node.index()], suffix), *node)));
             layout.spread_over_racks(&mut order);
             order
         };
@@ -78,7 +107,7 @@ impl Layout {
         self.select_replicas(&self.successions[index])
     }
 
-    /// Orders `members`. The roster replicas come first, which the safety of SC depends on.
+    /// Orders `members`. The roster replicas come first, which SC needs for safety.
     pub(super) fn list_succession(&self, index: usize, members: NodeSet) -> Vec<NodeId> {
         let mut order = self.successions[index].clone();
         order.retain(|node| members.contains(*node));
@@ -93,8 +122,8 @@ impl Layout {
     /// The first replicas, one for each rack, move to the front. Roster replicas cannot leave the front, because
     /// a missing roster replica frees a place for each node that moves.
     fn spread_over_racks(&self, order: &mut [NodeId]) {
-        let rack = |node: &NodeId| node.0 % self.racks;
-        for place in 1..self.replication_factor.min(self.racks as usize).min(order.len()) {
+        let rack = |node: &NodeId| self.racks.of_node[node.index()];
+        for place in 1..self.replication_factor.min(self.racks.count).min(order.len()) {
             let (chosen, rest) = order.split_at_mut(place);
             let is_in_new_rack = |node: &NodeId| chosen.iter().all(|other| rack(other) != rack(node));
             if let Some(next) = rest.iter().position(is_in_new_rack) {
@@ -104,18 +133,25 @@ impl Layout {
     }
 }
 
-/// Jenkins's one-at-a-time hash of two FNV-1a hashes (`cf_hash_math.h`).
-fn hash_node_and_partition(node: NodeId, partition: PartitionId) -> u64 {
-    let fnv = |bytes: &[u8]| {
-        let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
-        bytes.iter().fold(0xcbf2_9ce4_8422_2325, step).to_le_bytes()
-    };
-    let node = fnv(&(FIRST_NODE_ID + u64::from(node.0)).to_le_bytes());
-    let partition = fnv(&u32::from(partition.0).to_le_bytes());
-    let hash = node.into_iter().chain(partition).fold(0, |hash: u64, byte| {
+/// The score of a node is Jenkins's one-at-a-time hash of the FNV-1a hashes of node and partition (`cf_hash_math.h`).
+fn hash_node(node: NodeId) -> u64 {
+    add_to_hash(0, hash_fnv(&(FIRST_NODE_ID + u64::from(node.0)).to_le_bytes()))
+}
+
+fn hash_fnv(bytes: &[u8]) -> u64 {
+    let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, step)
+}
+
+fn add_to_hash(hash: u64, word: u64) -> u64 {
+    word.to_le_bytes().into_iter().fold(hash, |hash, byte| {
         let hash = hash.wrapping_add(u64::from(byte)).wrapping_mul(1 + (1 << 10));
         hash ^ hash >> 6
-    });
+    })
+}
+
+fn finish_hash(node_hash: u64, partition_hash: u64) -> u64 {
+    let hash = add_to_hash(node_hash, partition_hash);
     let hash = hash.wrapping_mul(1 + (1 << 3));
     (hash ^ hash >> 11).wrapping_mul(1 + (1 << 15))
 }
@@ -140,7 +176,8 @@ pub struct Movement {
 /// The function panics unless `0 < replication_factor < nodes < 128`.
 pub fn measure_movement(nodes: u32, replication_factor: u32) -> Movement {
     assert!(0 < replication_factor && replication_factor < nodes && nodes < NodeSet::CAPACITY);
-    let (layout, before) = (Layout::new(nodes + 1, replication_factor, 1, None), NodeSet::all(nodes));
+    let (layout, before) =
+        (Layout::new(nodes + 1, replication_factor, Racks::modulo(nodes + 1, 1), None), NodeSet::all(nodes));
     let measure = |after: NodeSet| {
         let replicas = |index, members| layout.select_replicas(&layout.list_succession(index, members));
         let moved = (0..PARTITIONS).map(|index| (replicas(index, after) - replicas(index, before)).len());
@@ -161,7 +198,7 @@ mod tests {
     /// The expected lists were computed with the hash functions of `cf_hash_math.h`.
     #[test]
     fn succession_matches_the_hashes_of_the_server() {
-        let layout = Layout::new(5, 2, 1, None);
+        let layout = Layout::new(5, 2, Racks::modulo(5, 1), None);
         assert_eq!(layout.list_succession(0, layout.roster), [2, 0, 1, 4, 3].map(NodeId));
         assert_eq!(layout.list_succession(1, layout.roster), [2, 3, 1, 0, 4].map(NodeId));
     }
@@ -169,7 +206,7 @@ mod tests {
     #[test]
     fn replicas_span_racks_and_include_roster_replicas() {
         for (replication_factor, racks) in [(2, 2), (2, 3), (3, 2), (3, 3), (4, 3)] {
-            let layout = Layout::new(6, replication_factor, racks, Some(50));
+            let layout = Layout::new(6, replication_factor, Racks::modulo(6, racks), Some(50));
             let count_racks =
                 |nodes: NodeSet| nodes.iter().map(|node| NodeId(node.0 % racks)).collect::<NodeSet>().len();
             for subset in 1..64 {

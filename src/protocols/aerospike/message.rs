@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::rc::Rc;
 
-use super::balance::Version;
+use super::balance::VersionRuns;
 use super::layout::PartitionId;
 use super::node_set::NodeSet;
 use super::record::Record;
@@ -55,7 +55,7 @@ pub(super) struct Serial(pub(super) u64, pub(super) u64);
 pub(super) struct Pulse {
     pub(super) serial: Serial,
     pub(super) cluster: Cluster,
-    /// The nodes whose heartbeats reach the sender, and the sender.
+    /// The sender, and the nodes from which it receives heartbeats.
     pub(super) adjacent: NodeSet,
     pub(super) hybrid_clock: SimTime,
     /// The hybrid clock minus the wall clock.
@@ -69,7 +69,7 @@ pub(super) struct Report {
     pub(super) previous: ClusterKey,
     /// The highest regime for which the node was ready to commit.
     pub(super) regime: u32,
-    pub(super) versions: Vec<Version>,
+    pub(super) versions: VersionRuns,
 }
 
 /// A value that goes to many nodes. It is hashed once, instead of once for each message.
@@ -105,18 +105,50 @@ impl<T: fmt::Debug> fmt::Debug for Broadcast<T> {
 
 pub(super) type Records = Rc<[(u32, Record)]>;
 
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+/// Most messages are heartbeats, so a message is only as large as a heartbeat.
+#[derive(Clone, PartialEq, Eq)]
 pub(super) enum Message {
     Pulse(Broadcast<Pulse>),
+    Fabric(Box<Fabric>),
+}
+
+impl Hash for Message {
+    #[inline(always)]
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        match self {
+            Message::Pulse(pulse) => pulse.hash(hasher),
+            Message::Fabric(message) => message.hash(hasher),
+        }
+    }
+}
+
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Message::Pulse(pulse) => pulse.fmt(f),
+            Message::Fabric(message) => message.fmt(f),
+        }
+    }
+}
+
+/// The fabric carries all messages between nodes except heartbeats.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Fabric {
     Clustering(ClusteringMessage),
     Exchange(ClusterKey, ExchangeMessage),
     Migration(ClusterKey, PartitionId, MigrationMessage),
-    Transaction(ClusterKey, Box<TransactionMessage>),
-    Proxy(ClusterKey, Box<ClientCommand>),
-    ProxyResponse(ClientId, RequestId, Box<Response>),
+    Transaction(ClusterKey, TransactionMessage),
+    Proxy(ClusterKey, ClientCommand),
+    ProxyResponse(ClientId, RequestId, Response),
 }
 
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+impl From<Fabric> for Message {
+    fn from(message: Fabric) -> Self {
+        Message::Fabric(Box::new(message))
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum ClusteringMessage {
     JoinRequest,
     MergeMove(ClusterKey),
@@ -131,7 +163,7 @@ pub(super) enum ClusteringMessage {
     /// `incarnation` is that of the receiver, so that a restarted node cannot enter a cluster a second time.
     PaxosLearn {
         sequence: Sequence,
-        cluster: Box<Cluster>,
+        cluster: Cluster,
         incarnation: u64,
     },
 }
@@ -207,20 +239,33 @@ const HEADER_BYTES: u32 = 96;
 const ITEM_BYTES: u32 = 40;
 
 impl Payload for Message {
-    /// The values of records take no bandwidth here, because `migrate_rate` limits migrations.
     #[inline]
     fn size(&self) -> u32 {
+        match self {
+            Message::Pulse(_) => HEADER_BYTES,
+            Message::Fabric(message) => message.size(),
+        }
+    }
+
+    fn kind(&self) -> &'static str {
+        match self {
+            Message::Pulse(_) => "Pulse",
+            Message::Fabric(message) => message.kind(),
+        }
+    }
+}
+
+impl Fabric {
+    /// The values of records take no bandwidth here, because `migrate_rate` limits migrations.
+    fn size(&self) -> u32 {
         let items = match self {
-            Message::Exchange(_, ExchangeMessage::Data { report, .. }) => report.versions.len(),
-            Message::Migration(
+            Fabric::Exchange(_, ExchangeMessage::Data { report, .. }) => report.versions.len(),
+            Fabric::Migration(
                 _,
                 _,
                 MigrationMessage::Records(records) | MigrationMessage::StartAck(Some(records)),
             ) => records.len(),
-            Message::ProxyResponse(_, _, response) => match &**response {
-                Response::Scanned(records) => records.len(),
-                _ => 0,
-            },
+            Fabric::ProxyResponse(_, _, Response::Scanned(records)) => records.len(),
             _ => 0,
         };
         HEADER_BYTES + items as u32 * ITEM_BYTES
@@ -228,8 +273,7 @@ impl Payload for Message {
 
     fn kind(&self) -> &'static str {
         match self {
-            Message::Pulse(_) => "Pulse",
-            Message::Clustering(message) => match message {
+            Fabric::Clustering(message) => match message {
                 ClusteringMessage::JoinRequest => "JoinRequest",
                 ClusteringMessage::MergeMove(_) => "MergeMove",
                 ClusteringMessage::PaxosPrepare(_) => "PaxosPrepare",
@@ -239,22 +283,22 @@ impl Payload for Message {
                 ClusteringMessage::PaxosNack(_) => "PaxosNack",
                 ClusteringMessage::PaxosLearn { .. } => "PaxosLearn",
             },
-            Message::Exchange(_, ExchangeMessage::Data { .. }) => "ExchangeData",
-            Message::Exchange(_, ExchangeMessage::ReadyToCommit) => "ExchangeReady",
-            Message::Exchange(_, ExchangeMessage::Commit) => "ExchangeCommit",
-            Message::Migration(_, _, MigrationMessage::Start) => "MigrateStart",
-            Message::Migration(_, _, MigrationMessage::Records(_)) => "MigrateRecords",
-            Message::Migration(_, _, MigrationMessage::AllDone) => "MigrateAllDone",
-            Message::Migration(..) => "MigrateAck",
-            Message::Transaction(_, message) => match message.step {
+            Fabric::Exchange(_, ExchangeMessage::Data { .. }) => "ExchangeData",
+            Fabric::Exchange(_, ExchangeMessage::ReadyToCommit) => "ExchangeReady",
+            Fabric::Exchange(_, ExchangeMessage::Commit) => "ExchangeCommit",
+            Fabric::Migration(_, _, MigrationMessage::Start) => "MigrateStart",
+            Fabric::Migration(_, _, MigrationMessage::Records(_)) => "MigrateRecords",
+            Fabric::Migration(_, _, MigrationMessage::AllDone) => "MigrateAllDone",
+            Fabric::Migration(..) => "MigrateAck",
+            Fabric::Transaction(_, message) => match message.step {
                 Step::DuplicateRequest => "DuplicateRequest",
                 Step::DuplicateResponse(_) => "DuplicateResponse",
                 Step::ReplicaWrite(_) => "ReplicaWrite",
                 Step::RegimeCheck(_) => "RegimeCheck",
                 Step::ReplicaAck | Step::ReplicaNack => "ReplicaResponse",
             },
-            Message::Proxy(..) => "Proxy",
-            Message::ProxyResponse(..) => "ProxyResponse",
+            Fabric::Proxy(..) => "Proxy",
+            Fabric::ProxyResponse(..) => "ProxyResponse",
         }
     }
 }
@@ -264,10 +308,10 @@ pub(super) enum Command {
     Read {
         key: u32,
     },
-    /// A write without a value is a durable delete.
+    /// A write of a negative value is a durable delete.
     Write {
         key: u32,
-        value: Option<i64>,
+        value: i64,
     },
     Cas {
         key: u32,
@@ -288,7 +332,7 @@ impl Command {
             Operation::Read { key } => Command::Read { key },
             Operation::Cas { key, old, new } => Command::Cas { key, old, new },
             Operation::Write { key, value } | Operation::Propose { key, value } => {
-                Command::Write { key, value: Some(value) }
+                Command::Write { key, value }
             }
         }
     }

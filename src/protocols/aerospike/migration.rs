@@ -12,7 +12,7 @@ use std::collections::{BTreeSet, VecDeque};
 use super::balance::{Content, Plan, Version};
 use super::config::{Bug, RESEND_TICKS};
 use super::layout::PartitionId;
-use super::message::{Message, MigrationMessage, Records};
+use super::message::{Fabric, MigrationMessage, Records};
 use super::moments;
 use super::monitor::Event;
 use super::node::{Aerospike, Ctx, Timer};
@@ -103,7 +103,7 @@ impl Aerospike {
         if !self.stuck_partitions.contains(&partition) {
             ctx.send(
                 running.task.to,
-                Message::Migration(self.cluster.key, partition, running.message.clone()),
+                Fabric::Migration(self.cluster.key, partition, running.message.clone()).into(),
             );
         }
     }
@@ -116,7 +116,7 @@ impl Aerospike {
         ctx: &mut Ctx,
     ) {
         let index = self.layout.index_of(partition);
-        let Some(role) = self.roles[index] else { return };
+        let Some(role) = self.roles.get(index) else { return };
         let response = match message {
             MigrationMessage::Start if role.sources.contains(from) => {
                 let incoming = &mut self.migrations.incoming;
@@ -135,15 +135,12 @@ impl Aerospike {
                 MigrationMessage::RecordsAck
             }
             MigrationMessage::AllDone => {
-                let old = self.storage.versions()[index];
-                let version =
-                    Version { content: Content::Nothing, is_master: false, is_evading: false, ..old };
-                self.storage.set_version(index, version, ctx);
+                self.storage.set_version(index, self.storage.versions()[index].dropped(), ctx);
                 MigrationMessage::AllDoneAck
             }
             ack => return self.on_migration_ack(index, from, &ack, ctx),
         };
-        ctx.send(from, Message::Migration(self.cluster.key, partition, response));
+        ctx.send(from, Fabric::Migration(self.cluster.key, partition, response).into());
     }
 
     fn on_migration_ack(&mut self, index: usize, from: NodeId, ack: &MigrationMessage, ctx: &mut Ctx) {
@@ -159,7 +156,9 @@ impl Aerospike {
             }
             (Records(records), RecordsAck) => {
                 let (partition, records) = (self.layout.partitions[index], records.len());
-                ctx.observe(Event::Migrated { partition, to: from, records, is_delta: running.is_delta });
+                let is_complete = self.roles.get(index).is_some_and(|role| role.plan.final_master == self.id);
+                let is_delta = running.is_delta;
+                ctx.observe(Event::Migrated { partition, to: from, records, is_delta, is_complete });
                 self.count_filled_replica(index, from);
             }
             (AllDone, AllDoneAck) => {}
@@ -198,8 +197,10 @@ impl Aerospike {
             return;
         };
         let Task { index, to, .. } = *task;
-        if let Some(role) =
-            self.roles[index].as_mut().filter(|role| role.master == self.id && role.plan.final_master == to)
+        if let Some(role) = self
+            .roles
+            .get_own_mut(index)
+            .filter(|role| role.master == self.id && role.plan.final_master == to)
         {
             role.master = to;
             self.map_changes += 1;
@@ -222,7 +223,7 @@ impl Aerospike {
             }
         }
         self.migrations.incoming.remove(&(index, from));
-        let Some(role) = &mut self.roles[index] else { return };
+        let Some(role) = self.roles.get_own_mut(index) else { return };
         role.sources = role.sources.without(from);
         let (plan, mut version) = (role.plan, self.storage.versions()[index]);
         if self.id != plan.final_master {
@@ -257,7 +258,8 @@ impl Aerospike {
     }
 
     fn count_filled_replica(&mut self, index: usize, replica: NodeId) {
-        let Some(role) = self.roles[index].as_mut().filter(|role| role.plan.final_master == self.id) else {
+        let Some(role) = self.roles.get_own_mut(index).filter(|role| role.plan.final_master == self.id)
+        else {
             return;
         };
         role.unfilled = role.unfilled.without(replica);

@@ -28,6 +28,8 @@ mod node;
 mod node_set;
 mod protocol;
 mod record;
+mod roles;
+mod rollback;
 mod storage;
 mod transaction;
 

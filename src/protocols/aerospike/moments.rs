@@ -19,5 +19,9 @@ pub(super) const CLUSTER_CHANGED: Moment = Moment {
     name: "cluster-changed",
     doc: "A node learned the members of a new cluster. The target `peer` is the principal.",
 };
+pub(super) const DEAD_PARTITIONS: Moment = Moment {
+    name: "dead-partitions",
+    doc: "The principal of a cluster with all nodes found dead partitions, which need `revive` and `recluster`.",
+};
 
-pub(super) const ALL: &[Moment] = &[REBALANCED, READY_TO_COMMIT, MIGRATED, CLUSTER_CHANGED];
+pub(super) const ALL: &[Moment] = &[REBALANCED, READY_TO_COMMIT, MIGRATED, CLUSTER_CHANGED, DEAD_PARTITIONS];

@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::balance::Plan;
+use super::balance::{Census, Version};
 use super::clustering::Clustering;
 use super::config::{Bug, Config, RESEND_TICKS};
 use super::exchange::{Exchange, REGIME_STEP, Rebalance};
 use super::heartbeat::Heartbeats;
 use super::layout::{Layout, PartitionId};
-use super::message::{Admin, ClientCommand, Cluster, Message, Request, Response, Serial};
+use super::message::{Admin, ClientCommand, Cluster, Fabric, Message, Request, Response, Serial};
 use super::migration::Migrations;
 use super::monitor::Event;
 use super::node_set::NodeSet;
+use super::roles::{Planner, Roles};
 use super::storage::{DiskRecord, Storage};
 use super::transaction::Transaction;
 use crate::base::{ClientId, Draw, HashTable, NodeId, SimDuration};
@@ -27,6 +28,7 @@ pub(super) struct Aerospike {
     pub(super) id: NodeId,
     pub(super) config: Config,
     pub(super) layout: Rc<Layout>,
+    pub(super) planner: Rc<Planner>,
     incarnation: u64,
     pub(super) tick: u64,
     heartbeats: Heartbeats,
@@ -35,8 +37,9 @@ pub(super) struct Aerospike {
     pub(super) exchange: Exchange,
     /// The public view: the cluster of the last rebalance.
     pub(super) cluster: Cluster,
-    /// Indexed like `Layout::partitions`. An unavailable partition has no role.
-    pub(super) roles: Vec<Option<Role>>,
+    pub(super) roles: Roles,
+    /// True from a `revive` until the next rebalance.
+    pub(super) is_revived: bool,
     pub(super) map_changes: u64,
     pub(super) storage: Storage,
     pub(super) migrations: Migrations,
@@ -48,33 +51,6 @@ pub(super) struct Aerospike {
     pub(super) stuck_partitions: BTreeSet<PartitionId>,
 }
 
-/// The progress of a partition's plan, as far as this node knows it.
-#[derive(Clone, Copy)]
-pub(super) struct Role {
-    pub(super) plan: Plan,
-    /// The node that serves clients, or that will forward their requests.
-    pub(super) master: NodeId,
-    pub(super) regime: u32,
-    /// The nodes whose records this node still waits for.
-    pub(super) sources: NodeSet,
-    /// At the final master, the replicas that still wait for records.
-    pub(super) unfilled: NodeSet,
-}
-
-impl Role {
-    pub(super) fn new(plan: Plan, id: NodeId, regime: u32) -> Self {
-        // Other nodes do not learn of a handover, so they forward requests to the final master.
-        let is_involved = id == plan.working_master || id == plan.final_master;
-        let master = if is_involved { plan.working_master } else { plan.final_master };
-        Role { plan, master, regime, sources: plan.list_sources(id), unfilled: plan.immigrants }
-    }
-
-    /// The nodes that may have newer records than the working master `id`.
-    pub(super) fn list_duplicates(&self, id: NodeId) -> NodeSet {
-        if id == self.plan.final_master { self.sources } else { self.plan.duplicates }
-    }
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Timer {
     Tick,
@@ -83,7 +59,7 @@ pub(super) enum Timer {
 }
 
 impl Process for Aerospike {
-    type Config = (Config, Rc<Layout>);
+    type Config = (Config, Rc<Layout>, Rc<Planner>);
     type Message = Message;
     type Record = DiskRecord;
     type Request = Request;
@@ -92,13 +68,14 @@ impl Process for Aerospike {
     type Observation = Event;
     type Timer = Timer;
 
-    fn start((config, layout): &Self::Config, boot: Boot<DiskRecord>, ctx: &mut Ctx) -> Self {
+    fn start((config, layout, planner): &Self::Config, boot: Boot<DiskRecord>, ctx: &mut Ctx) -> Self {
         let (id, incarnation, is_first) = (ctx.id(), boot.incarnation, boot.kind == BootKind::First);
         let cluster = if is_first { Cluster::initial(layout.roster) } else { Cluster::ORPHAN };
         let mut node = Aerospike {
             id,
             config: *config,
             layout: Rc::clone(layout),
+            planner: Rc::clone(planner),
             incarnation,
             tick: 0,
             heartbeats: Heartbeats::new(config, id, cluster),
@@ -106,7 +83,8 @@ impl Process for Aerospike {
             clustering: Clustering::new(config, cluster, incarnation, ctx),
             exchange: Exchange::at_rest(cluster),
             cluster,
-            roles: vec![None; layout.partitions.len()],
+            roles: Roles::default(),
+            is_revived: false,
             map_changes: 0,
             storage: Storage::recover(*config, Rc::clone(layout), boot, ctx),
             migrations: Migrations::default(),
@@ -116,9 +94,7 @@ impl Process for Aerospike {
             stuck_partitions: BTreeSet::new(),
         };
         if is_first {
-            let plan =
-                |index| Some(Plan::settled(layout.roster_replicas(index), layout.roster_master(index)));
-            let plans = (0..layout.partitions.len()).map(plan).collect();
+            let plans = Rc::clone(&planner.initial);
             node.rebalance(&Rebalance { regime: REGIME_STEP, previous: None, plans }, ctx);
         }
         let phase = ctx.random().between(1, config.tick().as_ns());
@@ -129,12 +105,8 @@ impl Process for Aerospike {
     #[inline]
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Ctx) {
         match message {
-            Message::Pulse(pulse) => {
-                let is_ignored =
-                    self.config.has_bug(Bug::CountsSkewOfOrphans) && self.cluster == Cluster::ORPHAN;
-                self.heartbeats.on_pulse(from, pulse, self.tick, !is_ignored);
-            }
-            message => self.on_fabric_message(from, message, ctx),
+            Message::Pulse(pulse) => self.heartbeats.on_pulse(from, pulse),
+            Message::Fabric(message) => self.on_fabric_message(from, *message, ctx),
         }
     }
 
@@ -149,11 +121,9 @@ impl Process for Aerospike {
         match request {
             Request::Tend { known } => {
                 let serial = Serial(self.incarnation, self.map_changes);
-                let claim = |(role, partition): (&Option<Role>, &PartitionId)| {
-                    role.as_ref().filter(|role| role.master == self.id).map(|role| (*partition, role.regime))
-                };
+                let claims = self.roles.list_own().filter(|(_, role)| role.master == self.id);
                 let list_claims =
-                    || self.roles.iter().zip(&self.layout.partitions).filter_map(claim).collect();
+                    || claims.map(|(index, role)| (self.layout.partitions[index], role.regime)).collect();
                 ctx.reply(
                     client,
                     id,
@@ -172,17 +142,7 @@ impl Process for Aerospike {
     fn on_admin(&mut self, command: Admin, ctx: &mut Ctx) {
         match command {
             Admin::Recluster => self.clustering.needs_recluster = self.is_principal(),
-            // A partition is dead if it is unavailable although the whole roster is present.
-            Admin::Revive if self.cluster.members == self.layout.roster && !self.exchange.is_running() => {
-                let is_dead = |index: usize| self.roles[index].is_none();
-                if (0..self.roles.len()).any(is_dead) {
-                    ctx.observe(Event::Revived);
-                    let regime = self.storage.regime();
-                    self.storage
-                        .update_versions(regime, ctx, |index, version| version.is_evading &= !is_dead(index));
-                }
-            }
-            Admin::Revive => {}
+            Admin::Revive => self.revive(ctx),
         }
     }
 
@@ -190,16 +150,15 @@ impl Process for Aerospike {
         self.is_principal().then(|| self.storage.regime().into())
     }
 
-    /// In SC, only a supermajority of trusted nodes is certain to serve every partition.
+    /// In SC, clients need a majority of the roster for which the rules make every partition available.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
-        let config = available.first().map(|(_, node)| node.config).filter(Config::is_consistent)?;
-        let is_excluded = |node: &Self| node.storage.versions().iter().any(|version| version.is_evading);
-        let excluded: NodeSet =
-            available.iter().filter(|(_, node)| is_excluded(node)).map(|(id, _)| *id).collect();
-        let members = (NodeSet::all(config.nodes) - excluded).iter().collect();
-        let supermajority = (config.nodes + 1 - config.replication_factor).max(config.nodes / 2 + 1);
-        let needed = supermajority.max(config.replication_factor) as usize;
-        let mut quorums = vec![Quorum { role: "trusted nodes", members, needed }];
+        let (_, first) = available.first().filter(|(_, node)| node.config.is_consistent())?;
+        let needed = first.config.nodes as usize / 2 + 1;
+        let can_serve =
+            !available.iter().any(|(_, node)| node.is_revived) && first.can_serve_all_partitions(available);
+        let members = available.iter().map(|(id, _)| *id).filter(|_| can_serve).collect();
+        let mut quorums =
+            vec![Quorum { role: "nodes that can serve all partitions together", members, needed }];
         if available.iter().any(|(_, node)| node.has_stopped_writes) {
             quorums.push(Quorum { role: "nodes without clock skew", members: Vec::new(), needed });
         }
@@ -207,8 +166,7 @@ impl Process for Aerospike {
     }
 
     fn waits_for(&self) -> Option<String> {
-        let (members, unavailable) =
-            (self.cluster.members, self.roles.iter().filter(|role| role.is_none()).count());
+        let (members, unavailable) = (self.cluster.members, self.roles.plans.unavailable.len());
         if self.clustering.cluster == Cluster::ORPHAN {
             Some("is an orphan".to_owned())
         } else if self.exchange.is_running() {
@@ -226,30 +184,66 @@ impl Aerospike {
     }
 
     pub(super) fn is_working_master(&self, index: usize) -> bool {
-        self.roles[index].as_ref().is_some_and(|role| role.master == self.id)
+        self.roles.get(index).is_some_and(|role| role.master == self.id)
+    }
+
+    /// Predicts the result of a rebalance in which `nodes` are the members.
+    fn can_serve_all_partitions(&self, nodes: &[(NodeId, &Self)]) -> bool {
+        let members: NodeSet = nodes.iter().map(|(id, _)| *id).collect();
+        (0..self.layout.partitions.len()).all(|index| {
+            let mut census = Census::default();
+            nodes.iter().for_each(|(id, node)| census.add(*id, &node.storage.versions()[index]));
+            let version = |id: NodeId| {
+                let (_, node) =
+                    nodes.iter().find(|(member, _)| *member == id).expect("a member has the data");
+                node.storage.versions()[index]
+            };
+            census.apply_rules(&self.config, &self.layout, index, members, &version).is_some()
+        })
+    }
+
+    /// A partition is dead if it is unavailable although the whole roster is present.
+    pub(super) fn has_dead_partitions(&self) -> bool {
+        self.cluster.members == self.layout.roster && !self.roles.plans.unavailable.is_empty()
+    }
+
+    fn revive(&mut self, ctx: &mut Ctx) {
+        let is_evading = |id: &PartitionId| self.storage.versions()[self.layout.index_of(*id)].is_evading;
+        let partitions: Vec<_> = self.roles.plans.unavailable.iter().copied().filter(is_evading).collect();
+        if partitions.is_empty() || !self.has_dead_partitions() || self.exchange.is_running() {
+            return;
+        }
+        self.is_revived = true;
+        let trust = |id: &PartitionId| {
+            let index = self.layout.index_of(*id);
+            (index, Version { is_evading: false, ..self.storage.versions()[index] })
+        };
+        let changes = partitions.iter().map(trust).collect();
+        ctx.observe(Event::Revived { partitions });
+        self.storage.update_versions(self.storage.regime(), changes, ctx);
     }
 
     #[inline(never)]
-    fn on_fabric_message(&mut self, from: NodeId, message: Message, ctx: &mut Ctx) {
+    fn on_fabric_message(&mut self, from: NodeId, message: Fabric, ctx: &mut Ctx) {
         match message {
-            Message::Clustering(message) => {
+            Fabric::Clustering(message) => {
                 self.clustering.on_message(from, message, &mut self.heartbeats, ctx);
                 self.follow_cluster_change(ctx);
             }
-            Message::Exchange(key, message) if key == self.exchange.cluster.key => {
+            Fabric::Exchange(key, message) if key == self.exchange.cluster.key => {
                 self.on_exchange_message(from, message, ctx);
             }
-            Message::Migration(key, partition, message)
+            Fabric::Migration(key, partition, message)
                 if key == self.cluster.key && !self.exchange.is_running() =>
             {
                 self.on_migration_message(from, partition, message, ctx);
             }
-            Message::Transaction(key, message) => self.on_transaction_message(from, key, *message, ctx),
+            Fabric::Transaction(key, message) => self.on_transaction_message(from, key, message, ctx),
             // An earlier incarnation may have executed a command of another cluster, so a rejection would be unsafe.
-            Message::Proxy(key, request) if key == self.cluster.key => {
-                self.accept_command(ClientCommand { proxy: Some(from), ..*request }, ctx);
+            Fabric::Proxy(key, request) if key == self.cluster.key => {
+                self.accept_command(ClientCommand { proxy: Some(from), ..request }, ctx);
             }
-            Message::ProxyResponse(client, id, response) => ctx.reply(client, id, *response),
+            Fabric::ProxyResponse(client, id, response) => ctx.reply(client, id, response),
             _ => {}
         }
     }
@@ -269,6 +263,8 @@ impl Aerospike {
     fn on_tick(&mut self, ctx: &mut Ctx) {
         let config = self.config;
         ctx.set_timer(Timer::Tick, config.tick());
+        let ignores_clocks = config.has_bug(Bug::CountsSkewOfOrphans) && self.cluster == Cluster::ORPHAN;
+        self.heartbeats.apply_pulses(self.tick, !ignores_clocks);
         self.tick += 1;
         if self.tick % 2 == 1 {
             self.heartbeats.send_pulses(
@@ -290,9 +286,9 @@ impl Aerospike {
             self.storage.flush(ctx);
         }
         if config.is_consistent() && self.tick.is_multiple_of(config.count_ticks(config.quantum()) / 2) {
-            let skew = self.heartbeats.measure_skew(&config, self.cluster);
+            let (skew, between) = self.heartbeats.measure_skew(&config, self.cluster);
             if skew > MAX_CLOCK_SKEW && !self.has_stopped_writes {
-                ctx.observe(Event::StoppedWrites { skew });
+                ctx.observe(Event::StoppedWrites { skew, between });
             }
             self.has_stopped_writes = skew > MAX_CLOCK_SKEW;
         }

@@ -4,15 +4,18 @@ use std::rc::Rc;
 
 use super::client::{AerospikeClient, MAX_FAILED_POLLS};
 use super::config::{self, Config, ReadModeSc};
-use super::layout::Layout;
+use super::layout::{Layout, Racks};
 use super::message::{Admin, MESSAGE_KINDS, STRAGGLERS};
 use super::monitor::{self, AerospikeMonitor};
 use super::node::Aerospike;
+use super::roles::Planner;
+use super::rollback::{Rollbacks, remove_rollbacks};
 use crate::base::keys::{AdminArguments, AdminCommand, KeyProblem, Settings};
-use crate::base::{Seed, SimDuration};
-use crate::check::ConsistencyPromise;
+use crate::base::{Seed, SimDuration, SimTime};
+use crate::check::{CheckInput, ConsistencyPromise, ModelName, Register, SelectedModel};
 use crate::concat_slices;
-use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
+use crate::history::Value;
+use crate::run::{self, Measures, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::from_spec(
@@ -64,6 +67,17 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let Some(nodes) = around.nodes else { return Vec::new() };
     let config = Config::from_settings(settings, nodes, &[]);
     let mut problems = config.problems();
+    problems.extend(config.list_unused_settings());
+    if config.racks_from_topology && around.network.is_some_and(|network| network.topology.is_none()) {
+        let message = "the scenario has no `[topology]`: add one, or set `racks`";
+        problems.push(KeyProblem::new("racks_from_topology", message));
+    }
+    let late = [("restore_at", config.restore_at), ("backup_at", config.backup_at)]
+        .into_iter()
+        .find_map(|(key, at)| Some((key, around.duration.filter(|duration| at >= Some(*duration))?)));
+    if let Some((key, duration)) = late {
+        problems.push(KeyProblem::new(key, format!("the run ends at {duration}: set an earlier time")));
+    }
     let client_timeout = around.client_timeout.unwrap_or_default();
     problems.extend(around.check_recovery_time(estimate_recovery_time(&config, client_timeout)));
     problems
@@ -81,17 +95,21 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     let keys = (!config.all_partitions).then_some(scenario.clients.keys);
-    let layout = Rc::new(Layout::new(config.nodes, config.replication_factor, config.racks, keys));
+    let racks = match config.racks_from_topology {
+        true => Racks::from_topology(config.nodes, scenario.network.topology.as_deref()),
+        false => Racks::modulo(config.nodes, config.racks),
+    };
+    let layout = Rc::new(Layout::new(config.nodes, config.replication_factor, racks, keys));
+    let (planner, rollbacks) = (Rc::new(Planner::new(&layout)), Rollbacks::default());
+    let configure = |config| (config, Rc::clone(&layout), Rc::clone(&planner));
     let recovery = scenario.find_longest_time(|settings| {
         estimate_recovery_time(&read_config(settings), scenario.clients.timeout)
             + scenario.estimate_slow_round_trip() * 8
     });
-    Simulation::<Aerospike, _, _>::new((config, Rc::clone(&layout)))
-        .with_node_settings(scenario, |own| {
-            (read_config(own).with_shared_settings(&config), Rc::clone(&layout))
-        })
-        .with_clients(AerospikeClient::all(config, &layout, &scenario.clients))
-        .with_monitor(AerospikeMonitor::new(config, Rc::clone(&layout)))
+    let mut outcome = Simulation::<Aerospike, _, _>::new(configure(config))
+        .with_node_settings(scenario, |own| configure(read_config(own)))
+        .with_clients(AerospikeClient::all(config, &layout, &scenario.clients, &rollbacks))
+        .with_monitor(AerospikeMonitor::new(config, Rc::clone(&layout), rollbacks.clone()))
         .with_admin_commands(|text| match text.trim() {
             "recluster" => Some(Admin::Recluster),
             "revive" => Some(Admin::Revive),
@@ -100,5 +118,20 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_max_damaged_disks(config.replication_factor - 1)
         .with_quorum(1)
         .with_recovery_time(recovery)
-        .run(scenario, seed, watcher)
+        .run(scenario, seed, watcher);
+    exclude_rollbacks(scenario, rollbacks.count_recorded(), &mut outcome);
+    outcome
+}
+
+/// Counts and measures only the operations of the clients, so that a rollback shows as a loss.
+fn exclude_rollbacks(scenario: &Scenario, rollbacks: u64, outcome: &mut Outcome) {
+    outcome.operations.info -= rollbacks;
+    let is_complete = outcome.ended == SimTime::ZERO + scenario.duration;
+    if rollbacks == 0 || scenario.measures.is_empty() || !is_complete {
+        return;
+    }
+    let history = remove_rollbacks(&outcome.history, scenario.clients.clients.into());
+    let case = CheckInput::new(&history, &Register::new(ModelName::CasRegister, Value::Nil));
+    let case = case.expect("the history stays well-formed without the rollbacks");
+    outcome.measures = Measures::new(scenario, &history, &case, &SelectedModel::from(ModelName::CasRegister));
 }

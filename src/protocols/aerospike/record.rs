@@ -10,8 +10,8 @@ const MAX_SAFE_PAUSE: SimDuration = SimDuration::from_secs(27);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Record {
-    /// A tombstone has no value.
-    pub(super) value: Option<i64>,
+    /// A tombstone has a negative value, so that each delete is unique in the history.
+    pub(super) value: i64,
     /// The regime of the master that wrote or re-replicated this version.
     pub(super) regime: u32,
     /// Number of writes to the record.
@@ -23,6 +23,10 @@ pub(super) struct Record {
 }
 
 impl Record {
+    pub(super) fn is_tombstone(&self) -> bool {
+        self.value < 0
+    }
+
     /// `Greater` means that this version wins a conflict with `other`.
     pub(super) fn compare(&self, other: &Record, config: &Config) -> Ordering {
         let (by_generation, by_time) =

@@ -4,9 +4,9 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::balance::{Content, Version};
+use super::balance::{Content, Version, VersionRuns};
 use super::config::{Bug, Config};
-use super::layout::Layout;
+use super::layout::{Layout, PartitionId};
 use super::monitor::Event;
 use super::node::Ctx;
 use super::record::Record;
@@ -20,18 +20,18 @@ const MIN_COMPACTION_APPENDS: usize = 1_024;
 pub(super) enum DiskRecord {
     Record { key: u32, record: Record },
     Version { index: usize, version: Version },
-    AllVersions { regime: u32, versions: Rc<[Version]> },
+    AllVersions { regime: u32, versions: VersionRuns },
 }
 
 impl Payload for DiskRecord {}
 
-/// Vectors are indexed like `Layout::partitions`. A partition with `Content::Nothing` has no records.
+/// Partitions are indexed like `Layout::partitions`. A partition with `Content::Nothing` has no records.
 pub(super) struct Storage {
     config: Config,
     layout: Rc<Layout>,
     regime: u32,
     versions: Vec<Version>,
-    records: Vec<BTreeMap<u32, Record>>,
+    records: BTreeMap<(usize, u32), Record>,
     unflushed: BTreeSet<u32>,
     appends_until_compaction: usize,
 }
@@ -43,8 +43,7 @@ impl Storage {
         mut boot: Boot<DiskRecord>,
         ctx: &mut Ctx,
     ) -> Self {
-        let count = layout.partitions.len();
-        let (versions, records) = (vec![Version::default(); count], vec![BTreeMap::new(); count]);
+        let (versions, records) = (vec![Version::default(); layout.partitions.len()], BTreeMap::new());
         let mut storage = Storage {
             config,
             layout,
@@ -62,8 +61,14 @@ impl Storage {
             false => !config.commit_to_device && !config.has_bug(Bug::TrustsUnflushedNode),
         };
         let evades = config.is_consistent() && may_have_lost_data;
-        if evades {
+        if may_have_lost_data {
             ctx.observe(Event::Untrusted);
+        } else if !config.is_consistent() && !is_empty {
+            let partitions = storage.layout.partitions.iter().zip(&storage.versions);
+            let with_data = partitions.filter(|(_, version)| version.content != Content::Nothing);
+            ctx.observe(Event::Recovered {
+                partitions: with_data.map(|(partition, _)| *partition).collect(),
+            });
         }
         for version in &mut storage.versions {
             version.is_master = false;
@@ -80,8 +85,7 @@ impl Storage {
         match stored {
             DiskRecord::Record { key, record } => {
                 // The flag changes without a write, so the disk does not have a reliable flag.
-                self.records[self.layout.index_of_key(key)]
-                    .insert(key, Record { is_replicated: false, ..record });
+                self.records.insert(self.locate(key), Record { is_replicated: false, ..record });
             }
             DiskRecord::Version { index, version } => self.apply_version(index, version),
             DiskRecord::AllVersions { regime, versions } => {
@@ -92,10 +96,19 @@ impl Storage {
     }
 
     fn apply_version(&mut self, index: usize, version: Version) {
-        self.versions[index] = version;
-        if version.content == Content::Nothing {
-            self.records[index].clear();
+        if self.drops_records(index, version) {
+            let keys: Vec<u32> = self.list_records(index).map(|(key, _)| key).collect();
+            keys.into_iter().for_each(|key| _ = self.records.remove(&(index, key)));
         }
+        self.versions[index] = version;
+    }
+
+    fn drops_records(&self, index: usize, version: Version) -> bool {
+        version.content == Content::Nothing && self.versions[index].content != Content::Nothing
+    }
+
+    fn locate(&self, key: u32) -> (usize, u32) {
+        (self.layout.index_of_key(key), key)
     }
 
     /// The highest regime for which the node was ready to commit.
@@ -108,11 +121,11 @@ impl Storage {
     }
 
     pub(super) fn list_records(&self, index: usize) -> impl Iterator<Item = (u32, Record)> {
-        self.records[index].iter().map(|(key, record)| (*key, *record))
+        self.records.range((index, 0)..=(index, u32::MAX)).map(|(&(_, key), record)| (key, *record))
     }
 
     pub(super) fn get(&self, key: u32) -> Option<Record> {
-        self.records[self.layout.index_of_key(key)].get(&key).copied()
+        self.records.get(&self.locate(key)).copied()
     }
 
     pub(super) fn set_version(&mut self, index: usize, version: Version, ctx: &mut Ctx) {
@@ -121,26 +134,31 @@ impl Storage {
         self.append(DiskRecord::Version { index, version }, ctx);
     }
 
-    /// Changes the regime and the versions of all partitions in one write.
-    pub(super) fn update_versions(
-        &mut self,
-        regime: u32,
-        ctx: &mut Ctx,
-        update: impl Fn(usize, &mut Version),
-    ) {
+    /// Stores `regime`, and promises it for all partitions except `unavailable`, in one write.
+    pub(super) fn promise(&mut self, regime: u32, unavailable: &[PartitionId], ctx: &mut Ctx) {
+        let old = |id: &PartitionId| {
+            let index = self.layout.index_of(*id);
+            (index, self.versions[index])
+        };
+        let unchanged: Vec<_> = unavailable.iter().map(old).collect();
+        self.versions.iter_mut().for_each(|version| version.promised = regime);
+        self.update_versions(regime, unchanged, ctx);
+    }
+
+    /// Changes the regime and the versions of several partitions in one write.
+    pub(super) fn update_versions(&mut self, regime: u32, changes: Vec<(usize, Version)>, ctx: &mut Ctx) {
         self.regime = regime;
-        for index in 0..self.versions.len() {
-            let mut version = self.versions[index];
-            update(index, &mut version);
+        for (index, version) in changes {
             self.observe_drop(index, version, ctx);
             self.apply_version(index, version);
         }
-        self.append(DiskRecord::AllVersions { regime, versions: self.versions[..].into() }, ctx);
+        self.append(DiskRecord::AllVersions { regime, versions: VersionRuns::new(&self.versions) }, ctx);
     }
 
     fn observe_drop(&self, index: usize, version: Version, ctx: &mut Ctx) {
-        if version.content == Content::Nothing && !self.records[index].is_empty() {
-            ctx.observe(Event::Dropped { keys: self.records[index].keys().copied().collect() });
+        if self.drops_records(index, version) {
+            let keys = self.list_records(index).map(|(key, _)| key).collect();
+            ctx.observe(Event::Dropped { partition: self.layout.partitions[index], keys });
         }
     }
 
@@ -154,16 +172,16 @@ impl Storage {
     }
 
     pub(super) fn mark_replicated(&mut self, key: u32, record: Record) {
-        let stored = self.records[self.layout.index_of_key(key)].get_mut(&key);
+        let stored = self.records.get_mut(&self.locate(key));
         if let Some(stored) = stored.filter(|stored| stored.compare(&record, &self.config).is_eq()) {
             stored.is_replicated = true;
         }
     }
 
     pub(super) fn put(&mut self, key: u32, record: Record, ctx: &mut Ctx) {
-        self.records[self.layout.index_of_key(key)].insert(key, record);
+        self.records.insert(self.locate(key), record);
         ctx.observe(Event::Stored { key, record });
-        if record.value.is_none() && self.config.has_bug(Bug::DeletesWithoutTombstone) {
+        if record.is_tombstone() && self.config.has_bug(Bug::DeletesWithoutTombstone) {
             return;
         }
         if self.config.commit_to_device {
@@ -195,8 +213,8 @@ impl Storage {
 
     fn compact(&mut self, ctx: &mut Ctx) {
         let mut all =
-            vec![DiskRecord::AllVersions { regime: self.regime, versions: self.versions[..].into() }];
-        all.extend(self.records.iter().flatten().map(|(&key, &record)| DiskRecord::Record { key, record }));
+            vec![DiskRecord::AllVersions { regime: self.regime, versions: VersionRuns::new(&self.versions) }];
+        all.extend(self.records.iter().map(|(&(_, key), &record)| DiskRecord::Record { key, record }));
         self.appends_until_compaction = MIN_COMPACTION_APPENDS + all.len();
         ctx.compact(all);
     }

@@ -13,12 +13,13 @@ use std::collections::VecDeque;
 use super::config::{Bug, CommitLevel, RESEND_TICKS, ReadModeAp, ReadModeSc, RestorePolicy};
 use super::layout::PartitionId;
 use super::message::{
-    ClientCommand, ClusterKey, Command, Message, Rejection, Response, Step, TransactionMessage,
+    ClientCommand, ClusterKey, Command, Fabric, Rejection, Response, Step, TransactionMessage,
 };
 use super::monitor::Event;
-use super::node::{Aerospike, Ctx, Role};
+use super::node::{Aerospike, Ctx};
 use super::node_set::NodeSet;
 use super::record::Record;
+use super::roles::Role;
 use crate::base::{NodeId, SimDuration};
 use crate::workload::Answer;
 
@@ -48,7 +49,7 @@ impl Aerospike {
     pub(super) fn on_command(&mut self, request: ClientCommand, ctx: &mut Ctx) {
         let (partition, command) = (request.command.partition(), request.command);
         let index = self.layout.index_of(partition);
-        let role = match self.roles[index] {
+        let role = match self.roles.get(index) {
             _ if self.exchange.is_running() => return reject(request, Rejection::ClusterChange, ctx),
             _ if self.stuck_partitions.contains(&partition) => {
                 return reject(request, Rejection::KeyBusy, ctx);
@@ -58,7 +59,7 @@ impl Aerospike {
             Some(_) if request.proxy.is_some() => return reject(request, Rejection::ClusterChange, ctx),
             Some(role) => {
                 ctx.observe(Event::Proxied);
-                return ctx.send(role.master, Message::Proxy(self.cluster.key, Box::new(request)));
+                return ctx.send(role.master, Fabric::Proxy(self.cluster.key, request).into());
             }
         };
         let Some(key) = command.key() else { return self.scan(request, index, &role, ctx) };
@@ -68,11 +69,7 @@ impl Aerospike {
             if role.list_duplicates(self.id).is_empty() {
                 ctx.observe(Event::Read { key, record });
             }
-            return respond(
-                request,
-                Response::Done(Answer::Value(record.and_then(|record| record.value))),
-                ctx,
-            );
+            return respond(request, Response::Done(Answer::Value(record.map(|record| record.value))), ctx);
         }
         match self.transactions.get_mut(&key) {
             Some(running) if running.queue.len() >= MAX_QUEUED => reject(request, Rejection::KeyBusy, ctx),
@@ -86,7 +83,7 @@ impl Aerospike {
             return reject(request, Rejection::ClusterChange, ctx);
         }
         let records: Vec<_> =
-            self.storage.list_records(index).filter(|(_, record)| record.value.is_some()).collect();
+            self.storage.list_records(index).filter(|(_, record)| !record.is_tombstone()).collect();
         ctx.observe(Event::Scanned { records: records.len() });
         respond(request, Response::Scanned(records.into()), ctx);
     }
@@ -100,7 +97,7 @@ impl Aerospike {
         started_at_tick: u64,
         ctx: &mut Ctx,
     ) {
-        let Some(role) = self.roles[self.layout.index_of_key(key)].filter(|role| role.master == self.id)
+        let Some(role) = self.roles.get(self.layout.index_of_key(key)).filter(|role| role.master == self.id)
         else {
             return reject(request, Rejection::ClusterChange, ctx);
         };
@@ -171,29 +168,31 @@ impl Aerospike {
         let updated =
             stored.map_or(ctx.now(), |record| ctx.now().max(record.updated + SimDuration::from_ns(1)));
         let record = Record { value, regime: role.regime, generation, updated, is_replicated: false };
-        if !is_consistent {
-            ctx.observe(Event::Written { key, record, parent: stored });
+        ctx.observe(Event::Written { key, record, parent: stored });
+        if matches!(command, Command::Restore { .. }) {
+            let was_deleted = stored.is_some_and(|record| record.is_tombstone());
+            ctx.observe(Event::RestoredRecord { key, was_deleted });
         }
         self.storage.put(key, record, ctx);
         Ok(Phase::Replicating(record))
     }
 
     /// Returns the value to write, or the answer if the command writes nothing.
-    fn evaluate(&self, command: Command, stored: Option<Record>) -> Result<Option<i64>, Answer> {
-        let current = stored.and_then(|record| record.value);
+    fn evaluate(&self, command: Command, stored: Option<Record>) -> Result<i64, Answer> {
+        let current = stored.map(|record| record.value);
         match command {
             Command::Read { .. } | Command::Scan(_) => Err(Answer::Value(current)),
             Command::Write { value, .. } => Ok(value),
-            Command::Cas { old, new, .. } => {
-                (current == Some(old)).then_some(Some(new)).ok_or(Answer::CasFailed)
-            }
+            Command::Cas { old, new, .. } => (current == Some(old)).then_some(new).ok_or(Answer::CasFailed),
             Command::Restore { value, generation, .. } => {
                 let overwrites = match self.config.restore_policy {
                     RestorePolicy::Generation => stored.is_some_and(|record| record.generation < generation),
                     RestorePolicy::NoGeneration => true,
                     RestorePolicy::Unique => false,
                 };
-                (overwrites || current.is_none()).then_some(Some(value)).ok_or(Answer::CasFailed)
+                (overwrites || stored.is_none_or(|record| record.is_tombstone()))
+                    .then_some(value)
+                    .ok_or(Answer::CasFailed)
             }
         }
     }
@@ -208,9 +207,6 @@ impl Aerospike {
             }
             Phase::Replicating(record) => {
                 self.commit(key, record, ctx);
-                if matches!(request.command, Command::Restore { .. }) {
-                    ctx.observe(Event::RestoredRecord { key });
-                }
                 respond(request, Response::Done(Answer::Written), ctx);
             }
             Phase::CheckingRegime(_, answer) => respond(request, Response::Done(answer), ctx),
@@ -223,10 +219,13 @@ impl Aerospike {
             self.storage.mark_replicated(key, record);
             return ctx.observe(Event::committed(key, record));
         }
-        let Some(role) = self.roles[self.layout.index_of_key(key)] else { return };
+        let Some(role) = self.roles.get(self.layout.index_of_key(key)) else { return };
         let holders = match self.config.commit_level {
-            _ if role.plan.final_master != self.id || !role.unfilled.is_empty() => NodeSet::EMPTY,
             CommitLevel::All => role.plan.replicas,
+            // A migration that has already started does not contain the write.
+            CommitLevel::Master if role.plan.final_master != self.id || !role.unfilled.is_empty() => {
+                NodeSet::EMPTY
+            }
             CommitLevel::Master => NodeSet::of(self.id),
         };
         ctx.observe(Event::Acknowledged { key, record, holders });
@@ -242,7 +241,7 @@ impl Aerospike {
         let TransactionMessage { key, round, step } = message;
         let is_old_write =
             matches!(step, Step::ReplicaWrite(_)) && self.config.has_bug(Bug::AcceptsOldRegime);
-        let role = self.roles[self.layout.index_of_key(key)].as_mut();
+        let role = self.roles.get_own_mut(self.layout.index_of_key(key));
         let is_current = cluster == self.cluster.key && !self.exchange.is_running();
         let Some(role) = role.filter(|_| is_current || is_old_write) else { return };
         let step = match step {
@@ -255,7 +254,7 @@ impl Aerospike {
             Step::RegimeCheck(_) => Step::ReplicaAck,
             Step::ReplicaWrite(record) => {
                 role.regime = role.regime.max(record.regime);
-                // With two copies, the master has stored the only other copy.
+                // With two replicas, the master is the only other replica.
                 let is_replicated = self.config.is_consistent() && role.plan.replicas.with(from).len() == 2;
                 self.storage.merge(key, Record { is_replicated, ..record }, ctx);
                 if is_replicated {
@@ -265,7 +264,7 @@ impl Aerospike {
             }
             _ => return self.on_transaction_response(from, message, ctx),
         };
-        ctx.send(from, Message::Transaction(cluster, Box::new(TransactionMessage { key, round, step })));
+        ctx.send(from, Fabric::Transaction(cluster, TransactionMessage { key, round, step }).into());
     }
 
     fn on_transaction_response(
@@ -335,7 +334,7 @@ impl Transaction {
         for node in self.waiting_for.iter() {
             ctx.send(
                 node,
-                Message::Transaction(cluster, Box::new(TransactionMessage { key, round: self.round, step })),
+                Fabric::Transaction(cluster, TransactionMessage { key, round: self.round, step }).into(),
             );
         }
     }
@@ -347,7 +346,7 @@ fn reject(request: ClientCommand, reason: Rejection, ctx: &mut Ctx) {
 
 fn respond(ClientCommand { client, id, proxy, .. }: ClientCommand, response: Response, ctx: &mut Ctx) {
     match proxy {
-        Some(proxy) => ctx.send(proxy, Message::ProxyResponse(client, id, Box::new(response))),
+        Some(proxy) => ctx.send(proxy, Fabric::ProxyResponse(client, id, response).into()),
         None => ctx.reply(client, id, response),
     }
 }

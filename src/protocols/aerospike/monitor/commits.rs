@@ -1,0 +1,183 @@
+//! Checks the masters and the committed versions of SC.
+//!
+//! `revive` accepts the loss of the commits that a dead partition had. Such a record may return to any earlier
+//! version until it commits again. All other records, and all later commits, remain checked.
+
+use std::collections::BTreeMap;
+
+use super::super::exchange::REGIME_STEP;
+use super::super::layout::PartitionId;
+use super::super::record::Record;
+use super::super::rollback::Rollbacks;
+use super::Check;
+use crate::base::{HashTable, NodeId, SimTime};
+
+pub(super) struct Commits {
+    /// The key contains the partition, its number of revivals, and the regime. Lost disks can reset regimes.
+    masters: HashTable<(PartitionId, u32, u32), NodeId>,
+    revivals: HashTable<PartitionId, u32>,
+    /// The latest committed version of each key.
+    committed: BTreeMap<(PartitionId, u32), Commit>,
+    revived: HashTable<u32, RevivedRecord>,
+    pub(super) rollbacks: Rollbacks,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Commit {
+    pub(super) regime: u32,
+    pub(super) generation: u32,
+    pub(super) value: i64,
+    pub(super) at: SimTime,
+}
+
+struct RevivedRecord {
+    /// The latest value that clients may have seen.
+    value: Option<i64>,
+    /// The values that masters have written since the revival.
+    written: Vec<i64>,
+}
+
+impl Commits {
+    pub(super) fn new(rollbacks: Rollbacks) -> Self {
+        let (masters, revivals, revived) = (HashTable::new(), HashTable::new(), HashTable::new());
+        Commits { masters, revivals, committed: BTreeMap::new(), revived, rollbacks }
+    }
+
+    /// The partition has been dead since `dead_since`. A node with an old view can revive it much later.
+    pub(super) fn revive(&mut self, partition: PartitionId, dead_since: SimTime) {
+        *self.revivals.get_or_insert_with(partition, || 0) += 1;
+        let range = (partition, 0)..=(partition, u32::MAX);
+        let lost = self.committed.range(range).filter(|(_, commit)| commit.at <= dead_since);
+        for (key, value) in lost.map(|(&(_, key), commit)| (key, commit.value)).collect::<Vec<_>>() {
+            self.committed.remove(&(partition, key));
+            // After an earlier revival, a re-replication can commit an old value that no client has read yet.
+            let unread = self.revived.get(&key).filter(|revived| !revived.written.contains(&value));
+            let value = unread.map_or(Some(value), |revived| revived.value);
+            self.revived.insert(key, RevivedRecord { value, written: Vec::new() });
+        }
+    }
+
+    pub(super) fn track_write(&mut self, key: u32, value: i64) {
+        if let Some(revived) = self.revived.get_mut(&key) {
+            revived.written.push(value);
+        }
+    }
+
+    pub(super) fn check_master(&mut self, node: NodeId, partition: PartitionId, regime: u32) -> Check {
+        let revivals = self.revivals.get(&partition).copied().unwrap_or(0);
+        match *self.masters.get_or_insert_with((partition, revivals, regime), || node) {
+            first if first == node => Ok(()),
+            first => Err(format!(
+                "{first} and {node} are both masters of partition {partition:?} in regime {regime}"
+            )),
+        }
+    }
+
+    /// The acknowledgements of an old regime can arrive after a commit of a later regime.
+    pub(super) fn check_commit(&mut self, key: u32, commit: Commit) -> Check {
+        let latest = self.committed.entry((PartitionId::of_key(key), key)).or_insert(commit);
+        let known = *latest;
+        let (earlier, later) = if commit.order() > known.order() { (known, commit) } else { (commit, known) };
+        *latest = later;
+        if later.generation > earlier.generation
+            || (later.generation, later.value) == (earlier.generation, earlier.value)
+        {
+            return Ok(());
+        }
+        Err(format!("{} conflicts with the committed {} of key {key}", commit.describe(), known.describe()))
+    }
+
+    pub(super) fn check_full_replica(
+        &self,
+        node: NodeId,
+        partition: PartitionId,
+        regime: u32,
+        records: &[(u32, Record)],
+    ) -> Check {
+        for (&(_, key), commit) in self.committed.range((partition, 0)..=(partition, u32::MAX)) {
+            let stored = records.binary_search_by_key(&key, |(key, _)| *key).ok().map(|at| records[at].1);
+            let has_commit = stored.is_some_and(|one| (one.regime, one.generation) >= commit.order());
+            if !has_commit && commit.regime < regime + REGIME_STEP {
+                return Err(format!(
+                    "{node} is a full replica without the committed {} of key {key}",
+                    commit.describe()
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_read(&mut self, node: NodeId, key: u32, record: Option<Record>) -> Check {
+        let commit = self.committed.get(&(PartitionId::of_key(key), key)).map(|commit| commit.order());
+        let read = record.map(|record| (record.regime, record.generation));
+        if let Some(revived) = self.revived.get_mut(&key).filter(|_| read >= commit) {
+            let value = record.map(|record| record.value);
+            let is_new = value.is_some_and(|value| revived.written.contains(&value));
+            if std::mem::replace(&mut revived.value, value) != value && !is_new {
+                self.rollbacks.add(key, value);
+            }
+            if commit.is_none() {
+                return Ok(());
+            }
+            self.revived.remove(&key);
+        }
+        let Some(Record { regime, generation, value, .. }) = record.filter(|_| read > commit) else {
+            return Ok(());
+        };
+        let version = Commit { regime, generation, value, at: SimTime::ZERO };
+        Err(format!("{node} reads the uncommitted {} of key {key}", version.describe()))
+    }
+}
+
+impl Commit {
+    fn order(self) -> (u32, u32) {
+        (self.regime, self.generation)
+    }
+
+    fn describe(self) -> String {
+        let kind = if self.value < 0 { "tombstone" } else { "value" };
+        format!("{kind} {} (regime {}, generation {})", self.value, self.regime, self.generation)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn create_commit(regime: u32, generation: u32, value: i64, at: u64) -> Commit {
+        Commit { regime, generation, value, at: SimTime::from_ns(at) }
+    }
+
+    #[test]
+    fn revive_excuses_only_earlier_commits_of_its_partition() {
+        let mut commits = Commits::new(Rollbacks::default());
+        let read = |commits: &mut Commits, key| {
+            assert_eq!(commits.check_read(NodeId(0), key, None), Ok(()));
+            commits.rollbacks.count()
+        };
+        for key in [0, 1] {
+            assert_eq!(commits.check_commit(key, create_commit(2, 5, 50, 1)), Ok(()));
+        }
+        commits.revive(PartitionId::of_key(0), SimTime::from_ns(2));
+        assert_eq!([1, 0, 0].map(|key| read(&mut commits, key)), [0, 1, 1]);
+        assert!(commits.check_commit(1, create_commit(4, 1, 60, 3)).is_err());
+        assert_eq!(commits.check_commit(0, create_commit(4, 1, 60, 3)), Ok(()));
+
+        commits.revive(PartitionId::of_key(0), SimTime::from_ns(2));
+        assert_eq!(read(&mut commits, 0), 1);
+        assert!(commits.check_commit(0, create_commit(6, 1, 70, 4)).is_err());
+    }
+
+    #[test]
+    fn second_revive_keeps_a_rollback_that_is_unread() {
+        let mut commits = Commits::new(Rollbacks::default());
+        for commit in [create_commit(2, 5, 50, 1), create_commit(4, 1, 10, 2)] {
+            assert_eq!(commits.check_commit(0, commit), Ok(()));
+            commits.revive(PartitionId::of_key(0), commit.at);
+        }
+        let record =
+            Record { value: 10, regime: 4, generation: 1, updated: SimTime::ZERO, is_replicated: true };
+        assert_eq!(commits.check_read(NodeId(0), 0, Some(record)), Ok(()));
+        assert_eq!(commits.rollbacks.count(), 1);
+    }
+}

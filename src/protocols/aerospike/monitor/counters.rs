@@ -1,0 +1,84 @@
+//! Counts rebalances, migrations and other events for the results of a run.
+
+use super::super::layout::Layout;
+use super::{Event, NodeView};
+use crate::base::{SimDuration, SimTime};
+
+#[derive(Default)]
+pub(super) struct Counters {
+    latest_event: SimTime,
+    rounds_timed_out: u64,
+    min_cluster_size: u64,
+    max_unavailable: u64,
+    max_dead: u64,
+    fill_migrations: u64,
+    delta_migrations: u64,
+    records_migrated: u64,
+    max_migration_time: SimDuration,
+    duplicate_resolutions: u64,
+    proxied: u64,
+    write_stops: u64,
+    backed_up: u64,
+    restored: u64,
+    resurrected: u64,
+}
+
+impl Counters {
+    pub(super) fn new(layout: &Layout) -> Self {
+        Counters { min_cluster_size: layout.roster.len().into(), ..Counters::default() }
+    }
+
+    pub(super) fn count(&mut self, at: SimTime, view: &NodeView, layout: &Layout, event: &Event) {
+        self.latest_event = at;
+        match *event {
+            Event::RoundTimedOut { .. } => self.rounds_timed_out += 1,
+            Event::Rebalanced { members, ref unavailable, .. } => {
+                self.min_cluster_size = self.min_cluster_size.min(members.len().into());
+                if members.len() * 2 >= layout.roster.len() {
+                    self.max_unavailable = self.max_unavailable.max(unavailable.len() as u64);
+                }
+                if members == layout.roster {
+                    self.max_dead = self.max_dead.max(unavailable.len() as u64);
+                }
+            }
+            Event::Migrated { records, is_delta, .. } => {
+                *(if is_delta { &mut self.delta_migrations } else { &mut self.fill_migrations }) += 1;
+                self.records_migrated += records as u64;
+                self.max_migration_time = self.max_migration_time.max(at.since(view.cluster_start));
+            }
+            Event::ResolvesDuplicates { .. } => self.duplicate_resolutions += 1,
+            Event::Proxied => self.proxied += 1,
+            Event::StoppedWrites { .. } => self.write_stops += 1,
+            Event::Scanned { records } => self.backed_up += records as u64,
+            Event::RestoredRecord { was_deleted, .. } => {
+                self.restored += 1;
+                self.resurrected += u64::from(was_deleted);
+            }
+            _ => {}
+        }
+    }
+
+    /// An unfinished migration counts with its duration until the latest observation of the run.
+    pub(super) fn list(&self, nodes: &[NodeView]) -> [(&'static str, u64); 15] {
+        let unfinished = nodes.iter().filter(|view| view.emigrations > 0);
+        let durations = unfinished.clone().map(|view| self.latest_event.since(view.cluster_start));
+        let max_migration_time = durations.fold(self.max_migration_time, SimDuration::max);
+        [
+            ("paxos_rounds_timed_out", self.rounds_timed_out),
+            ("min_cluster_size", self.min_cluster_size),
+            ("max_unavailable_partitions", self.max_unavailable),
+            ("max_dead_partitions", self.max_dead),
+            ("fill_migrations", self.fill_migrations),
+            ("delta_migrations", self.delta_migrations),
+            ("migrations_unfinished", unfinished.map(|view| u64::from(view.emigrations)).sum()),
+            ("records_migrated", self.records_migrated),
+            ("max_migration_ms", max_migration_time.as_ns() / 1_000_000),
+            ("duplicate_resolutions", self.duplicate_resolutions),
+            ("requests_proxied", self.proxied),
+            ("clock_skew_stops", self.write_stops),
+            ("records_backed_up", self.backed_up),
+            ("records_restored", self.restored),
+            ("records_resurrected", self.resurrected),
+        ]
+    }
+}
