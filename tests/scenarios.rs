@@ -70,8 +70,7 @@ fn assert_scenarios_pass(seeds: Range<u64>) {
         };
         let operations: Vec<u64> = seeds.clone().map(count_operations).collect();
         // A hunt has few operations outside its faults, and its faults can prevent nearly all of them.
-        // Aerospike's strong consistency serves no request while its cluster changes.
-        let has_enough = match name.starts_with("hunt/") || name == "swarm/aerospike" {
+        let has_enough = match name.starts_with("hunt/") {
             true => operations.len() < 4 || operations.iter().sum::<u64>() > 400,
             false => operations.iter().all(|ok| *ok > 100),
         };
