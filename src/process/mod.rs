@@ -118,6 +118,13 @@ pub trait Process: Sized {
         None
     }
 
+    /// Returns false if `key` belongs to a shard of other nodes. The check `convergence` then ignores the value
+    /// that [`replica_values`](Process::replica_values) returns for `key`.
+    fn stores_key(&self, key: u32) -> bool {
+        let _ = key;
+        true
+    }
+
     /// Describes the node for `atropos sweep --guided`. `now` is the time on the clock of the node. By default,
     /// only leadership and its term count.
     fn abstract_state(&self, now: SimTime) -> AbstractState {

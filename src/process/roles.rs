@@ -425,6 +425,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
         self.process.map_either(|first| first.replica_values(keys), |second| second.replica_values(keys))
     }
 
+    fn stores_key(&self, key: u32) -> bool {
+        self.process.map_either(|first| first.stores_key(key), |second| second.stores_key(key))
+    }
+
     fn waits_for(&self) -> Option<String> {
         match &self.process {
             Either::First(node) => node.waits_for(),

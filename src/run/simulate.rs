@@ -155,8 +155,9 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             if scenario.promises.contains(&ConsistencyPromise::Convergence) {
                 let why = explain_missing_leader(&world, quorum);
                 let why = why.or_else(|| liveness.explain_incomplete_convergence(ended));
-                convergence =
-                    compare_replicas(&world.list_stored_values_by_replica(scenario.clients.keys), why);
+                let replicas = world.list_stored_values_by_replica(scenario.clients.keys);
+                let stores = |node, key| world.process(node).is_some_and(|process| process.stores_key(key));
+                convergence = compare_replicas(&replicas, stores, why);
             }
             final_checks = match ending {
                 RunEnd::Recovered(checks) => checks,
