@@ -302,6 +302,11 @@ impl<'p> Decoder<'p> {
             KeyKind::Places => SettingValue::Texts(self.decode_places(value)?),
             KeyKind::Contestants => SettingValue::Texts(self.decode_contestant_list(value)?),
             KeyKind::Choice(valid_names) => {
+                // TOML reads a word such as `3.12` as a number if it has no quotes.
+                let number = value.get_ref().as_float().map(|number| number.as_str());
+                if let Some(word) = number.filter(|word| valid_names.contains(word)) {
+                    return Some(SettingValue::Text(word.to_owned()));
+                }
                 let word = self.decode_text(value, &format_alternatives(valid_names))?;
                 if !valid_names.contains(&word) {
                     return self.report_unknown_choice(value.span(), word, valid_names);
