@@ -55,8 +55,9 @@ impl Server {
         Server { rack, ..self }
     }
 
-    /// Counts the `others` on the same host, and in the same region, zone and rack.
-    fn count_sharing(&self, others: &[&Server]) -> [u32; 4] {
+    /// Counts the `others` on the same host, and in the same region, zone and rack. The server with the lowest
+    /// result is the best place for another replica.
+    pub fn count_sharing(&self, others: &[&Server]) -> [u32; 4] {
         let mut counts = [0; 4];
         for other in others {
             let region = other.region == self.region;
