@@ -183,6 +183,7 @@ const ARANGODB_INVARIANTS: &[&str] = &[
     "good-needs-heartbeat",
     "secondary-matches-primary",
     "isolation-limit",
+    "agency-agreement",
 ];
 
 fn clashes_in_arangodb(invariant: &str, earlier: Reported, later: Reported) -> bool {
@@ -197,12 +198,13 @@ fn clashes_in_arangodb(invariant: &str, earlier: Reported, later: Reported) -> b
         "one-shard-leader" | "plan-preconditions" => updates("Plan"),
         "current-has-writes" if later.is(&["Acknowledged"]) => updates("Current"),
         "current-has-writes" => earlier.is(&["Acknowledged"]) && (same("shard") || later.is(&["Transacted"])),
-        "no-deposed-reads" => is_own(&["Deposed"]) && same("shard"),
+        "no-deposed-reads" => is_own(&["LearnedTerm"]) && same("shard"),
         "no-needless-drop" if later.is(&["Transacted"]) => updates("Current"),
         "no-needless-drop" => is_own(&["Follows", "Loaded"]) && same("shard"),
         "good-needs-heartbeat" => is_own(&["Supervises"]),
         "secondary-matches-primary" => earlier.is(&["Logged"]) && same("index"),
         "isolation-limit" => is_own(&["ReachedAgency"]),
+        "agency-agreement" => earlier.is(&["Transacted"]) && same("revision"),
         _ => false,
     }
 }
