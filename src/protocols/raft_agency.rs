@@ -2,7 +2,7 @@
 //! other.
 
 use super::arangodb::{self, AgencyStore, Config, Consensus};
-use super::raft::{Raft, RaftConfig, VOTE_BYTES};
+use super::raft::{self, Raft, RaftBugs, RaftConfig, VOTE_BYTES};
 use crate::base::SimDuration;
 use crate::concat_slices;
 use crate::process::{Boot, Context};
@@ -29,12 +29,19 @@ impl Consensus for Raft<AgencyStore> {
         boot: Boot<Self::Record>,
         ctx: &mut Context<Self>,
     ) -> Self {
+        let has_bug = config.has_bug(arangodb::Bug::SnapshotInTwoSteps);
         let config = RaftConfig {
             election_timeout_min: config.election_timeout_min,
             election_timeout_max: config.election_timeout_max,
             heartbeat_interval: SimDuration::from_ns(config.election_timeout_min.as_ns() / 4),
             max_entries: 250,
-            snapshot_after: 1_000,
+            snapshot_after: config.compaction_step,
+            snapshot_keep: config.compaction_keep,
+            bugs: if has_bug {
+                RaftBugs::from_bug(raft::Bug::SnapshotInTwoSteps)
+            } else {
+                RaftBugs::default()
+            },
             pre_vote: true,
             check_quorum: true,
             ..RaftConfig::with_node_count(config.agents)

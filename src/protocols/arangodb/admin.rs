@@ -1,6 +1,4 @@
-//! The commands of operators. Any node accepts a command, and passes it on to the role that executes it.
-//!
-//! A command is lost if the Agency has no leader. Repeating a command with arguments does no harm.
+//! The commands of operators, and their validation. Any node accepts a command, and `operator` executes it.
 
 use super::config::{Config, Role};
 use super::ids::{ServerId, ShardId};
@@ -78,14 +76,14 @@ impl Admin {
             "dump",
             AdminArguments::None,
             "",
-            "Copies one shard after another through the first coordinator, and checks whether the copies \
-             form a consistent snapshot.",
+            "Copies one shard after another to the target node, and checks whether the copies form a \
+             consistent snapshot.",
         ),
         declare(
             "restore",
             AdminArguments::None,
             "[arangodb]\nallow_restore = true\n\n",
-            "Overwrites one shard after another with the last dump. Later writes are lost.",
+            "Overwrites one shard after another with the last dump of the target node. Later writes are lost.",
         ),
     ];
 

@@ -1,7 +1,7 @@
 //! A server's copy of the Agency's data (`Cluster/AgencyCache.cpp`), its heartbeats, and its transactions.
 //!
 //! Heartbeats and transactions go to all agents, and only the leader handles them. The leader sends each new
-//! revision to the servers that it has heard from, which models long polling.
+//! revision to the servers that have sent it a heartbeat, which models long polling.
 
 use std::sync::Arc;
 

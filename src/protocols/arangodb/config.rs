@@ -1,5 +1,6 @@
 //! The scenario keys of ArangoDB, their validation, and the planted bugs.
 
+use super::hosts::Hosts;
 use super::ids::{ServerId, ServerSet, ShardId};
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{Count, Flag, With};
@@ -7,7 +8,7 @@ use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Variation, ch
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::moments::{
-    CAMPAIGNING, COMMITTED, DEPOSED, ELECTED, FIRST_COMMIT, STORED, TRUNCATED, VOTED,
+    CAMPAIGNING, COMMITTED, COMPACTED, DEPOSED, ELECTED, FIRST_COMMIT, STORED, TRUNCATED, VOTED,
 };
 use crate::protocols::ms;
 use crate::protocols::planted_bugs::planted_bugs;
@@ -35,8 +36,9 @@ settings! {
         pub(crate) agents: u32 = 3, KeyKind::NodesOfRole;
         /// Number of DB servers, which store the shards.
         pub(super) dbservers: u32 = 3, KeyKind::NodesOfRole;
-        /// Number of asynchronous secondaries: 0, or one for each DB server. Secondaries need a scheduler,
-        /// and replace the synchronous followers.
+        /// Number of asynchronous secondaries: 0, or at least one for each DB server. Secondaries replace
+        /// the synchronous followers. The scheduler gives each DB server a secondary on another host, and
+        /// keeps the other secondaries as spares.
         pub(super) secondaries: u32 = 0, KeyKind::NodesOfOptionalRole;
         /// Number of schedulers, 0 or 1. A scheduler starts, restarts and upgrades the other nodes, and
         /// fails over to secondaries. Without a scheduler, nodes start by themselves.
@@ -59,6 +61,15 @@ settings! {
         /// leadership. Documents are then linearizable. ArangoDB has no such setting: a deposed leader can
         /// serve stale reads.
         pub(super) fence_reads: bool = false;
+        /// If true, the Agency appoints the next leader of a moving shard as soon as the old leader has
+        /// resigned, and coordinators retry at once. ArangoDB has no such setting: a shard waits for the next
+        /// round of the supervision.
+        pub(super) prompt_handover: bool = false;
+        /// Number of log entries between two snapshots of an agent.
+        pub(crate) compaction_step: u64 = 1000, KeyKind::count(1..=1_000_000_000, "entries");
+        /// Number of old log entries that an agent keeps after a snapshot. An agent that lags further receives
+        /// the snapshot.
+        pub(crate) compaction_keep: u64 = 50000, KeyKind::count(0..=1_000_000_000, "entries");
         /// If true, the command `restore` overwrites the collection with the last dump.
         pub(super) allow_restore: bool = false;
         /// Defaults of all timers. With `3.12`, the timers are those of ArangoDB 3.12. With `classic`, a
@@ -90,8 +101,8 @@ settings! {
             election_timeout_min * if timers == Timers::Fast { 2 } else { 5 }, TIMER;
         /// Interval at which a secondary polls its primary. The default is 1 s or 100 ms (`fast`).
         pub(super) poll_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
-        /// Time without a status report after which the scheduler replaces a primary or a coordinator. The
-        /// default is 60 s or 1 s (`fast`).
+        /// Time without a status report after which the scheduler replaces a primary, a secondary or a
+        /// coordinator. The default is 60 s or 1 s (`fast`).
         pub(super) task_timeout: SimDuration = timers.select_ms([60_000, 60_000, 1_000]), TIMER;
         /// Time without a response from the Agency after which a primary that has a secondary refuses
         /// writes. The default is 120 s or 2 s (`fast`).
@@ -182,13 +193,18 @@ impl Config {
         (key % self.shards) as ShardId
     }
 
-    pub(super) fn has_bug(&self, bug: Bug) -> bool {
+    pub(crate) fn has_bug(&self, bug: Bug) -> bool {
         self.bugs.has_bug(bug)
     }
 
     /// Interval at which servers repeat lost messages, as TCP would.
     pub(super) fn resend_interval(&self) -> SimDuration {
         self.heartbeat_interval.min(SimDuration::from_ms(200))
+    }
+
+    /// Time after which a command without a response times out. It covers an election and a failover.
+    pub(super) fn command_timeout(&self) -> SimDuration {
+        self.election_timeout_max * 2 + self.grace
     }
 
     /// The time for one election of the agents and one failover.
@@ -232,9 +248,14 @@ impl Config {
             at_most(factor, servers),
             at_most(("write_concern", self.write_concern), factor),
             reject(
-                is_async && (self.secondaries != self.dbservers || has_spares),
+                is_async && self.secondaries < self.dbservers,
                 "secondaries",
-                "each DB server needs one secondary: set `secondaries` to `dbservers`, without spares",
+                "each DB server needs a secondary: set `secondaries` to at least `dbservers`",
+            ),
+            reject(
+                is_async && has_spares,
+                "active_dbservers",
+                "shards cannot move to spare DB servers in a cluster with secondaries: remove this key",
             ),
             reject(
                 is_async && self.schedulers == 0,
@@ -260,6 +281,18 @@ impl Config {
         ];
         problems.into_iter().flatten().collect()
     }
+
+    /// Returns a problem if the scheduler cannot give each primary a secondary on another host.
+    pub(super) fn check_hosts(&self, hosts: &Hosts) -> Option<KeyProblem> {
+        let secondaries: Vec<ServerId> = self.servers_of(Role::Secondary).iter().collect();
+        let primaries = self.servers_of(Role::DbServer).filter(|_| self.secondaries > 0);
+        let paired = hosts.pair_secondaries(primaries, &secondaries).iter().map(|pair| pair.0).collect();
+        let node = primaries.difference(paired).iter().next()?.node();
+        let message = format!(
+            "no secondary on another host is left for the primary {node}: move a secondary to another rack of `[topology]`"
+        );
+        Some(KeyProblem::new("secondaries", message))
+    }
 }
 
 pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
@@ -269,6 +302,8 @@ pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("replication_factor", &[Count(1), Count(3), Count(3)]),
     Variation::new("write_concern", &[Count(2), With(&Count(2), &[("replication_factor", Count(3))])]),
     Variation::new("fence_reads", &[Flag(true)]),
+    Variation::new("prompt_handover", &[Flag(true)]),
+    Variation::new("compaction_step", &[Count(5), With(&Count(5), &[("compaction_keep", Count(0))])]),
     Variation::new("follower_timeout", &[ms(300), ms(60_000)]),
 ];
 
@@ -283,7 +318,7 @@ pub(super) const LEADER_REPLACED: Moment = Moment {
 };
 pub(super) const FOLLOWER_DROPPED: Moment = Moment {
     name: "follower-dropped",
-    doc: "A shard leader gives up an in-sync follower, which the Agency still lists. The target `peer` is \
+    doc: "A shard leader drops an in-sync follower, which the Agency still lists. The target `peer` is \
           the follower.",
 };
 pub(super) const SHARD_SYNCED: Moment = Moment {
@@ -295,7 +330,7 @@ pub(super) const SHARD_SYNCED: Moment = Moment {
 /// The agents use Raft, so the list also contains moments of Raft, such as [`VOTED`].
 const MOMENTS: &[Moment] = concat_slices![
     &[TAKING_OVER, LEADER_REPLACED, FOLLOWER_DROPPED, SHARD_SYNCED, ELECTED, FIRST_COMMIT, COMMITTED],
-    &[DEPOSED, CAMPAIGNING, VOTED, STORED, TRUNCATED],
+    &[DEPOSED, CAMPAIGNING, VOTED, STORED, TRUNCATED, COMPACTED],
 ];
 
 planted_bugs! {
@@ -325,13 +360,16 @@ planted_bugs! {
         IsolatedPrimaryWrites = "arangodb/isolated-primary-writes",
         /// A follower that waits for a copy from a failed leader does not notice that it is the new leader.
         SyncDelaysTakeover = "arangodb/sync-delays-takeover",
-        /// After a resynchronisation, a follower expects its previous following term, and refuses the first
+        /// After a change of the leader, a follower expects its previous following term, and refuses the first
         /// write.
         KeepsOldFollowingTerm = "arangodb/keeps-old-following-term",
         /// A restarted follower does not resynchronise while the Agency lists it as in sync.
         SkipsSyncAfterRestart = "arangodb/skips-sync-after-restart",
         /// During an upgrade, a follower refuses the writes of a leader with a newer version.
         RefusesNewerVersion = "arangodb/refuses-newer-version",
+        /// An agent deletes its log before it writes a snapshot. A crash between the two steps loses committed
+        /// transactions.
+        SnapshotInTwoSteps = "arangodb/snapshot-in-two-steps",
         /// A new Agency leader assumes that it has just received a heartbeat from every server.
         AssumesServersGood = "arangodb/assumes-servers-good",
         /// A shard leader acknowledges a write before the Agency has removed the follower that lacks it.

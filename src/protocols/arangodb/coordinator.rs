@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use super::agency_cache::AgencyCache;
 use super::config::{Bug, Role};
-use super::dump::DumpTool;
+use super::hosts::Hosts;
 use super::ids::{ServerId, ShardId};
 use super::message::{Action, Message, Origin, Response, ShardRequest, ShardResult};
+use super::monitor::Event;
 use super::store::{AgencyState, Bootstrap, Entry, Mode, Plan, Target, Transaction};
 use super::task::{ClusterConfig, Ctx, Timer};
-use crate::base::{ClientId, SimDuration};
-use crate::placement::{Placement, PlacementMethod, PlacementSettings, Server};
+use crate::base::{ClientId, NodeId, SimDuration};
+use crate::placement::{Placement, PlacementMethod, PlacementSettings};
 use crate::process::RequestId;
 use crate::workload::Operation;
 
@@ -21,10 +22,9 @@ const MAX_PAUSE: SimDuration = SimDuration::from_secs(3);
 #[derive(Clone, Debug)]
 pub(super) struct Coordinator {
     pub(super) cache: AgencyCache,
-    locations: Arc<[Server]>,
+    hosts: Hosts,
     client_timeout: SimDuration,
     pending: BTreeMap<Origin, PendingRequest>,
-    tool: DumpTool,
 }
 
 #[derive(Clone, Debug)]
@@ -36,9 +36,8 @@ struct PendingRequest {
 
 impl Coordinator {
     pub(super) fn new(cache: AgencyCache, cluster: &ClusterConfig) -> Self {
-        let tool = DumpTool::new(cache.config.shards, cache.id, cache.reboot_id);
-        let (locations, client_timeout) = (cluster.locations.clone(), cluster.client_timeout);
-        Coordinator { cache, locations, client_timeout, pending: BTreeMap::new(), tool }
+        let (hosts, client_timeout) = (cluster.hosts.clone(), cluster.client_timeout);
+        Coordinator { cache, hosts, client_timeout, pending: BTreeMap::new() }
     }
 
     pub(super) fn is_serving(&self) -> bool {
@@ -56,15 +55,19 @@ impl Coordinator {
         if !self.is_serving() {
             return ctx.reply(client, id, Response::Unavailable);
         }
-        let origin = Origin::of_client(client, id);
-        if self.pending.get(&origin).is_none_or(|pending| pending.request.id <= id) {
-            let request = ShardRequest { origin, id, action: Action::Document(operation) };
-            self.start_request(self.cache.config.shard_of(operation.key()), request, ctx);
-        }
+        let request =
+            ShardRequest { origin: Origin::of_client(client, id), id, action: Action::Document(operation) };
+        self.start_request(self.cache.config.shard_of(operation.key()), request, ctx);
     }
 
     fn start_request(&mut self, shard: ShardId, request: ShardRequest, ctx: &mut Ctx) {
         let origin = request.origin;
+        if self.pending.get(&origin).is_some_and(|pending| pending.request.id > request.id) {
+            return;
+        }
+        if request.action.is_write() {
+            ctx.observe(Event::WriteStarted { shard });
+        }
         self.pending.insert(origin, PendingRequest { shard, request, waited: SimDuration::ZERO });
         self.forward(origin, ctx);
     }
@@ -72,7 +75,7 @@ impl Coordinator {
     /// The pause before the next attempt is as long as the request has already waited.
     pub(super) fn forward(&mut self, origin: Origin, ctx: &mut Ctx) {
         let Some(PendingRequest { shard, request, waited }) = self.pending.get_mut(&origin) else { return };
-        if matches!(origin, Origin::Client { .. }) && *waited >= self.client_timeout {
+        if *waited >= self.client_timeout {
             self.pending.remove(&origin);
             return;
         }
@@ -90,7 +93,7 @@ impl Coordinator {
         match message {
             Message::AgencyUpdate { state } => {
                 if let Some(state) = state {
-                    self.cache.update(state, ctx);
+                    self.update_cache(&state, ctx);
                 }
                 if let Some(step) = self.cache.state().and_then(|state| self.plan_bootstrap_step(state)) {
                     self.cache.transact(&step, ctx);
@@ -98,24 +101,41 @@ impl Coordinator {
             }
             // After a refusal, the request waits for its next attempt.
             Message::ShardResponse { result: ShardResult::NotLeader | ShardResult::ReadOnly, .. } => {}
-            Message::ShardResponse { origin, id, result } => {
-                if self.pending.get(&origin).is_none_or(|pending| pending.request.id != id) {
-                    return;
-                }
-                self.pending.remove(&origin);
-                ctx.cancel_timer(Timer::Retry(origin));
-                if let (Origin::Client { client, .. }, ShardResult::Done(answer)) = (origin, &result) {
-                    ctx.reply(ClientId(client), id, Response::Done(*answer));
-                } else if let Some((shard, request)) = self.tool.on_result(result, ctx) {
-                    self.start_request(shard, request, ctx);
-                }
-            }
-            Message::Operate { command } => {
-                if let Some((shard, request)) = self.tool.start(command) {
-                    self.start_request(shard, request, ctx);
-                }
+            Message::ShardResponse { origin, id, result } => self.finish_request(origin, id, result, ctx),
+            Message::Forward { shard, request } if self.is_serving() => {
+                self.start_request(shard, request, ctx);
             }
             _ => {}
+        }
+    }
+
+    fn update_cache(&mut self, state: &Arc<AgencyState>, ctx: &mut Ctx) {
+        let before = self.cache.state().cloned().filter(|_| self.cache.config.prompt_handover);
+        let has_changed = self.cache.update(state.clone(), ctx);
+        let Some(before) = before.filter(|_| has_changed) else { return };
+        for PendingRequest { shard, request, .. } in self.pending.values() {
+            let current = state.currents[*shard];
+            if current.epoch != before.currents[*shard].epoch {
+                ctx.send(current.leader.node(), Message::Forward { shard: *shard, request: request.clone() });
+            }
+        }
+    }
+
+    fn finish_request(&mut self, origin: Origin, id: RequestId, result: ShardResult, ctx: &mut Ctx) {
+        let Some(pending) = self.pending.get(&origin).filter(|pending| pending.request.id == id) else {
+            return;
+        };
+        if pending.request.action.is_write() {
+            ctx.observe(Event::WriteFinished { shard: pending.shard });
+        }
+        self.pending.remove(&origin);
+        ctx.cancel_timer(Timer::Retry(origin));
+        match (origin, result) {
+            (Origin::Client { client, .. }, ShardResult::Done(answer)) => {
+                ctx.reply(ClientId(client), id, Response::Done(answer));
+            }
+            (Origin::Client { .. }, _) => unreachable!("only the tool requests dumps"),
+            (Origin::Tool { node }, result) => ctx.send(NodeId(node), Message::ToolResponse { id, result }),
         }
     }
 
@@ -133,7 +153,7 @@ impl Coordinator {
                 servers.iter().find(|server| state.is_good(*server))?;
                 let settings = PlacementSettings::new(PlacementMethod::Ranges, config.shards.into());
                 let placement =
-                    Placement::new(settings, servers.iter().map(|id| self.locations[id.index()]).collect());
+                    Placement::new(settings, servers.iter().map(|id| self.hosts.locate(id)).collect());
                 Some(shards.fold(enter(Bootstrap::Building), |transaction, shard| {
                     let replicas = placement.find_replicas(shard as u64, config.replication_factor as usize);
                     let plan =

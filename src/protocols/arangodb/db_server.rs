@@ -36,6 +36,8 @@ struct Replica {
     following: Option<Following>,
     /// The latest term in which this server has lost the leadership.
     deposed_term: u64,
+    /// The latest term of the Plan in any received message. Only the monitor depends on it.
+    learned_term: u64,
 }
 
 impl DbServer {
@@ -56,6 +58,7 @@ impl DbServer {
     }
 
     pub(super) fn on_message(&mut self, from: ServerId, message: Message, ctx: &mut Ctx) {
+        self.report_learned_terms(&message, ctx);
         match message {
             Message::AgencyUpdate { state } => self.on_agency_update(state, ctx),
             Message::Forward { shard, request } => {
@@ -80,7 +83,7 @@ impl DbServer {
             }
             Message::NotFollowing { shard, following_term, term } => {
                 match &mut self.replicas[shard].leadership {
-                    Some(leadership) if term > leadership.term() => self.step_down(shard, ctx),
+                    Some(leadership) if term > leadership.term() => self.step_down(shard),
                     Some(leadership) => leadership.on_not_following(from, following_term, ctx),
                     None => {}
                 }
@@ -96,7 +99,7 @@ impl DbServer {
                 };
                 following.on_copy(tick, buckets, &data, &mut self.storage, ctx);
             }
-            Message::TailLog { poll, after } if self.applier.is_none() && self.cache.state().is_some() => {
+            Message::TailLog { poll, after } if self.is_primary() => {
                 let response = answer_poll(&self.cache.config, poll, after, &self.storage, ctx);
                 ctx.send(from.node(), response);
             }
@@ -108,6 +111,27 @@ impl DbServer {
             }
             _ => {}
         }
+    }
+
+    /// The invariant `no-deposed-reads` must not depend on how the server reacts to a message.
+    fn report_learned_terms(&mut self, message: &Message, ctx: &mut Ctx) {
+        let mut learn = |shard: ShardId, term: u64| {
+            if term > self.replicas[shard].learned_term {
+                self.replicas[shard].learned_term = term;
+                ctx.observe(Event::LearnedTerm { shard, term });
+            }
+        };
+        match message {
+            Message::AgencyUpdate { state: Some(state) } => {
+                state.plans.iter().enumerate().for_each(|(shard, plan)| learn(shard, plan.term));
+            }
+            Message::NotFollowing { shard, term, .. } => learn(*shard, *term),
+            _ => {}
+        }
+    }
+
+    fn is_primary(&self) -> bool {
+        self.cache.state().is_some_and(|state| state.mode(self.cache.id) == Mode::Active)
     }
 
     fn on_request(
@@ -122,7 +146,7 @@ impl DbServer {
             if let Action::Document(Operation::Read { key }) = request.action { Some(key) } else { None };
         let is_isolated =
             config.secondaries > 0 && ctx.now().since(self.agency_contact) > config.isolation_limit;
-        if is_isolated && read.is_none() && !config.has_bug(Bug::IsolatedPrimaryWrites) {
+        if is_isolated && request.action.is_write() && !config.has_bug(Bug::IsolatedPrimaryWrites) {
             return Some(ShardResult::ReadOnly);
         }
         match (&mut replica.leadership, read.zip(self.storage.get(shard))) {
@@ -173,7 +197,7 @@ impl DbServer {
             Some(leadership) if leadership.term() == plan.term => {
                 return leadership.on_agency_update(state, ctx);
             }
-            Some(_) => self.step_down(shard, ctx),
+            Some(_) => self.step_down(shard),
             None => {}
         }
         let following = self.replicas[shard].following;
@@ -215,10 +239,9 @@ impl DbServer {
     }
 
     /// Pending requests get no response. The coordinators retry them.
-    fn step_down(&mut self, shard: ShardId, ctx: &mut Ctx) {
+    fn step_down(&mut self, shard: ShardId) {
         let Some(leadership) = self.replicas[shard].leadership.take() else { return };
         self.replicas[shard].deposed_term = leadership.term();
-        ctx.observe(Event::Deposed { shard, term: leadership.term() });
     }
 
     fn stop_following(&mut self, shard: ShardId, ctx: &mut Ctx) -> Option<Following> {
@@ -283,12 +306,16 @@ impl DbServer {
         self.list_leaderships().filter(|leadership| leadership.has_taken_over()).map(Leadership::term).max()
     }
 
-    /// Returns `None` unless the server stores all shards.
-    pub(super) fn list_values(&self, keys: u32) -> Option<Vec<Value>> {
-        let read = |key| {
-            Some(self.storage.get(self.cache.config.shard_of(key))?.read(key).map_or(Value::Nil, Value::Int))
-        };
-        (0..keys).map(read).collect()
+    pub(super) fn list_values(&self, keys: u32) -> Vec<Value> {
+        let read = |key| self.storage.get(self.cache.config.shard_of(key))?.read(key);
+        (0..keys).map(|key| read(key).map_or(Value::Nil, Value::Int)).collect()
+    }
+
+    /// Returns true if the server should have a copy of the shard of `key`, even if the copy is missing.
+    pub(super) fn stores_key(&self, key: u32) -> bool {
+        let owner = self.applier.map_or(self.cache.id, |applier| applier.primary);
+        let shard = self.cache.config.shard_of(key);
+        self.cache.state().is_some_and(|state| state.plans[shard].servers.contains(owner))
     }
 
     pub(super) fn describe_wait(&self) -> String {

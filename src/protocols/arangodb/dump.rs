@@ -2,7 +2,8 @@
 //!
 //! A dump blocks no writes, so its shards are from different points in time. The tool therefore reads each
 //! shard but the last one again. If none has changed, the dump is the state at the read of the last shard.
-//! Otherwise the tool reports the dump as inconsistent. The dump exists only in the coordinator's memory.
+//! Otherwise the tool reports the dump as inconsistent. The dump exists only in the memory of the
+//! operator's node.
 
 use std::sync::Arc;
 
@@ -21,6 +22,9 @@ pub(super) struct DumpTool {
     last_request: u64,
     /// The phase, and the shard of the open request.
     progress: Option<(Phase, ShardId)>,
+    /// The shards of the dump in progress.
+    copied: Vec<Arc<Documents>>,
+    /// The latest complete dump.
     dump: Vec<Arc<Documents>>,
 }
 
@@ -32,62 +36,69 @@ enum Phase {
 }
 
 impl DumpTool {
-    pub(super) fn new(shards: u32, coordinator: ServerId, reboot_id: u64) -> Self {
-        let origin = Origin::Tool { coordinator: coordinator.0 };
+    pub(super) fn new(shards: u32, node: ServerId, reboot_id: u64) -> Self {
         DumpTool {
             shards: shards as usize,
-            origin,
+            origin: Origin::Tool { node: node.0 },
             last_request: reboot_id,
             progress: None,
+            copied: Vec::new(),
             dump: Vec::new(),
         }
     }
 
-    /// Returns the first request, unless the tool is busy or has no dump to restore.
-    pub(super) fn start(&mut self, command: Admin) -> Option<(ShardId, ShardRequest)> {
-        match (command, self.progress) {
-            (Admin::Dump, None) => {
-                self.dump.clear();
-                Some(self.create_request(Phase::Dumping, 0))
-            }
-            (Admin::Restore, None) if !self.dump.is_empty() => Some(self.create_request(Phase::Restoring, 0)),
-            _ => None,
+    /// Ignores the commands for the Agency.
+    pub(super) fn start(&mut self, command: Admin) -> Result<(), &'static str> {
+        match command {
+            Admin::Dump => self.enter(Phase::Dumping, 0),
+            Admin::Restore if self.dump.is_empty() => return Err("this node has no dump"),
+            Admin::Restore => self.enter(Phase::Restoring, 0),
+            _ => {}
         }
+        Ok(())
     }
 
-    /// Returns the next request.
-    pub(super) fn on_result(
-        &mut self,
-        result: ShardResult,
-        ctx: &mut Ctx,
-    ) -> Option<(ShardId, ShardRequest)> {
-        let (phase, shard) = self.progress.take()?;
+    pub(super) fn abort(&mut self) {
+        self.progress = None;
+        self.copied.clear();
+    }
+
+    /// Returns the open request.
+    pub(super) fn create_request(&self) -> Option<(ShardId, ShardRequest)> {
+        let (phase, shard) = self.progress?;
+        let action =
+            if phase == Phase::Restoring { Action::Restore(self.dump[shard].clone()) } else { Action::Dump };
+        Some((shard, ShardRequest { origin: self.origin, id: RequestId(self.last_request), action }))
+    }
+
+    /// Handles the result of the open request. Returns true if the command is complete.
+    pub(super) fn on_result(&mut self, result: ShardResult, ctx: &mut Ctx) -> bool {
+        let (phase, shard) = self.progress.take().expect("a result belongs to the open request");
         match (phase, result) {
-            (Phase::Dumping, ShardResult::Dumped(documents)) => self.dump.push(documents),
+            (Phase::Dumping, ShardResult::Dumped(documents)) => self.copied.push(documents),
             (Phase::Verifying, ShardResult::Dumped(documents)) if documents != self.dump[shard] => {
                 ctx.observe(Event::Counted("dumps_inconsistent", 1));
-                return None;
+                return true;
             }
             _ => {}
         }
         let (phase, next) = match (phase, shard + 1) {
-            (Phase::Dumping, next) if next == self.shards => (Phase::Verifying, 0),
+            (Phase::Dumping, next) if next == self.shards => {
+                self.dump = std::mem::take(&mut self.copied);
+                (Phase::Verifying, 0)
+            }
             other => other,
         };
-        let finished = match phase {
-            Phase::Verifying if next == self.shards - 1 => "dumps_consistent",
-            Phase::Restoring if next == self.shards => "restores",
-            _ => return Some(self.create_request(phase, next)),
-        };
-        ctx.observe(Event::Counted(finished, 1));
-        None
+        match phase {
+            Phase::Verifying if next == self.shards - 1 => ctx.observe(Event::Counted("dumps_consistent", 1)),
+            Phase::Restoring if next == self.shards => ctx.observe(Event::Counted("restores", 1)),
+            _ => self.enter(phase, next),
+        }
+        self.progress.is_none()
     }
 
-    fn create_request(&mut self, phase: Phase, shard: ShardId) -> (ShardId, ShardRequest) {
+    fn enter(&mut self, phase: Phase, shard: ShardId) {
         self.progress = Some((phase, shard));
         self.last_request += 1;
-        let action =
-            if phase == Phase::Restoring { Action::Restore(self.dump[shard].clone()) } else { Action::Dump };
-        (shard, ShardRequest { origin: self.origin, id: RequestId(self.last_request), action })
     }
 }

@@ -43,7 +43,8 @@ impl Following {
         let hashes = Box::new(storage.get(shard).map_or([0; BUCKETS], ShardData::hash_buckets));
         ctx.observe(Event::Follows { shard, following_term: Some(following_term) });
         ctx.send(leader.node(), Message::SyncShard { shard, epoch, following_term, hashes });
-        let kept = previous.filter(|_| config.has_bug(Bug::KeepsOldFollowingTerm));
+        let has_new_leader = |previous: &Following| previous.has_copy() && previous.epoch != epoch;
+        let kept = previous.filter(has_new_leader).filter(|_| config.has_bug(Bug::KeepsOldFollowingTerm));
         let expected_term = kept.map_or(following_term, |previous| previous.following_term);
         let attempts =
             previous.filter(|previous| previous.epoch == epoch).map_or(0, |previous| previous.attempts + 1);

@@ -1,10 +1,11 @@
 //! The jobs of the supervision. Each function reads the Agency's state, and returns the next step of a job as
 //! a transaction. A job keeps its progress in the Agency, so a new Agency leader continues the job.
 
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 
 use super::admin::Admin;
 use super::config::{Bug, Config, Role};
+use super::hosts::{Hosts, Overlap};
 use super::ids::{ServerId, ServerSet, ShardId};
 use super::store::{
     AgencyState, Bootstrap, Current, Entry, Health, Mode, MoveShard, Plan, Target, Transaction,
@@ -13,6 +14,7 @@ use crate::base::Draw;
 
 pub(super) struct Jobs<'a> {
     pub(super) config: &'a Config,
+    pub(super) hosts: &'a Hosts,
     pub(super) state: &'a AgencyState,
     /// Returns the bit set from the latest heartbeat of a server.
     pub(super) lost_shards: &'a dyn Fn(ServerId) -> u64,
@@ -32,6 +34,15 @@ impl Jobs<'_> {
             );
         }
         steps
+    }
+
+    /// Continues the moves in which the leader has resigned since the state `before`.
+    pub(super) fn complete_handovers(&self, before: &AgencyState) -> Vec<Transaction> {
+        let has_resigned = |shard: &ShardId| {
+            self.state.currents[*shard].has_resigned && !before.currents[*shard].has_resigned
+        };
+        let shards = (0..self.state.plans.len()).filter(has_resigned);
+        shards.filter_map(|shard| self.plan_step_of_shard(shard)).collect()
     }
 
     fn plan_step_of_shard(&self, shard: ShardId) -> Option<Transaction> {
@@ -59,8 +70,13 @@ impl Jobs<'_> {
         self.list_in_mode(Role::DbServer, Mode::Active).filter(|server| self.state.is_good(server))
     }
 
-    fn find_least_loaded(&self, servers: ServerSet) -> Option<ServerId> {
-        servers.iter().min_by_key(|server| self.state.count_shards(*server))
+    /// The server with the lowest rank is the best place for a replica beside the replicas on `others`.
+    fn rank_server(&self, server: ServerId, others: ServerSet) -> (Overlap, usize) {
+        (self.hosts.measure_overlap(server, others), self.state.count_shards(server))
+    }
+
+    fn find_best_server(&self, servers: ServerSet, others: ServerSet) -> Option<ServerId> {
+        servers.iter().min_by_key(|server| self.rank_server(*server, others))
     }
 
     /// `Agency/FailedLeader.cpp`. The old leader stays in the Plan as a follower.
@@ -126,7 +142,7 @@ impl Jobs<'_> {
             let staying = plan.servers.filter(|server| state.mode(server) == Mode::Active);
             let has_enough = staying.len() >= self.config.replication_factor;
             let targets = self.list_usable().filter(|server| staying.contains(server) == has_enough);
-            let to = self.find_least_loaded(targets)?;
+            let to = self.find_best_server(targets, staying)?;
             return Some(self.start_move(shard, MoveShard { from, to, keeps_source: false }));
         }
         let current =
@@ -138,15 +154,16 @@ impl Jobs<'_> {
     /// `Agency/FailedFollower.cpp`, `Agency/AddFollower.cpp` and `Agency/RemoveFollower.cpp`.
     fn restore_replication_factor(&self, shard: ShardId) -> Option<Plan> {
         let (plan, factor) = (self.state.plans[shard], self.config.replication_factor);
-        if plan.servers.filter(|server| !self.state.has_failed(server)).len() < factor {
-            let added = self.find_least_loaded(self.list_usable().difference(plan.servers))?;
+        let working = plan.servers.filter(|server| !self.state.has_failed(server));
+        if working.len() < factor {
+            let added = self.find_best_server(self.list_usable().difference(plan.servers), working)?;
             return Some(Plan { servers: plan.servers.with(added), ..plan });
         }
         let in_sync = self.state.find_established(shard).filter(|_| plan.servers.len() > factor)?.in_sync;
         let is_surplus = |server: &ServerId| in_sync.without(*server).len() >= factor;
         let followers = plan.servers.without(plan.leader).iter().filter(is_surplus);
-        let removed =
-            followers.max_by_key(|server| (!in_sync.contains(*server), self.state.count_shards(*server)))?;
+        let removed = followers
+            .max_by_key(|server| (!in_sync.contains(*server), self.rank_server(*server, in_sync)))?;
         Some(Plan { servers: plan.servers.without(removed), ..plan })
     }
 
@@ -197,46 +214,58 @@ impl Jobs<'_> {
         }
     }
 
-    /// Moves one shard at a time, until the numbers of shards differ by at most one.
+    /// Moves one shard at a time, until the numbers of shards differ by at most one. No move brings the
+    /// replicas of a shard closer together.
     fn rebalance(&self) -> Option<Transaction> {
         let (state, usable) = (self.state, self.list_usable());
         if !state.target.is_rebalancing || state.plans.iter().any(|plan| plan.job.is_some()) {
             return None;
         }
-        let (from, to) = (
-            usable.iter().max_by_key(|server| state.count_shards(*server))?,
-            self.find_least_loaded(usable)?,
-        );
-        if state.count_shards(from) <= state.count_shards(to) + 1 {
+        let list_moves = |shard: ShardId| {
+            let servers = state.plans[shard].servers;
+            let sources = servers.filter(|server| usable.contains(server)).iter();
+            sources.filter_map(move |from| {
+                let others = servers.without(from);
+                let (overlap, load) = self.rank_server(from, others);
+                let to = usable.difference(servers).filter(|server| state.count_shards(server) + 1 < load);
+                let to = self.find_best_server(to, others)?;
+                (self.hosts.measure_overlap(to, others) <= overlap).then_some((shard, from, to))
+            })
+        };
+        let moves = (0..state.plans.len()).flat_map(list_moves);
+        let best =
+            moves.min_by_key(|(_, from, to)| (Reverse(state.count_shards(*from)), state.count_shards(*to)));
+        let Some((shard, from, to)) = best else {
             let finished = Entry::Target(Target { is_rebalancing: false, ..state.target });
             return (usable.len() == state.target.dbservers)
                 .then(|| Transaction::default().set(state, finished));
-        }
-        let shard =
-            state.plans.iter().position(|plan| plan.servers.contains(from) && !plan.servers.contains(to))?;
+        };
         let plan = self.start_move(shard, MoveShard { from, to, keeps_source: false });
         Some(Transaction::default().set_plan(state, shard, plan))
     }
 
-    /// Returns `None` if the Agency refuses the command.
-    pub(super) fn plan_command(&self, command: Admin, random: &mut impl Draw) -> Option<Transaction> {
+    /// The error is the reason why the Agency refuses the command.
+    pub(super) fn plan_command(
+        &self,
+        command: Admin,
+        random: &mut impl Draw,
+    ) -> Result<Transaction, &'static str> {
         let (config, state, target) = (self.config, self.state, self.state.target);
         let mut draw = |min: u32, max: u32| random.between(min.into(), max.into()) as u32;
         let changed = match command {
             Admin::MoveShard { shard, from, to } => {
                 let shard = shard.unwrap_or_else(|| draw(0, config.shards - 1) as ShardId);
-                let plan = Some(state.plans[shard]).filter(|plan| plan.job.is_none())?;
-                let from = choose_server(from, plan.servers, random)?;
-                let to = choose_server(to, self.list_usable().difference(plan.servers), random)?;
-                let plan = self.start_move(shard, MoveShard { from, to, keeps_source: false });
-                return Some(Transaction::default().set_plan(state, shard, plan));
+                return self.plan_move(shard, from, to, random);
             }
             Admin::CleanOut(server) => {
                 let remaining = self.list_in_mode(Role::DbServer, Mode::Active).len() - 1;
+                if remaining < config.replication_factor {
+                    return Err("fewer DB servers than `replication_factor` would remain");
+                }
                 let server = choose_server(server, self.list_usable(), random)
-                    .filter(|_| remaining >= config.replication_factor)?;
+                    .ok_or("the server is not active and GOOD")?;
                 let target = Entry::Target(Target { dbservers: remaining, ..target });
-                return Some(self.change_mode(Role::DbServer, server, Mode::CleaningOut).set(state, target));
+                return Ok(self.change_mode(Role::DbServer, server, Mode::CleaningOut).set(state, target));
             }
             Admin::ScaleDbServers(count) => Target {
                 dbservers: count.unwrap_or_else(|| draw(config.replication_factor, config.dbservers)),
@@ -247,14 +276,38 @@ impl Jobs<'_> {
             }
             Admin::Upgrade => {
                 // An upgrade ends with the coordinators.
-                let mut upgraded =
-                    config.servers_of(Role::Coordinator).iter().map(|id| state.servers[id.index()]);
-                let is_idle = upgraded.any(|record| record.release == target.release);
-                Target { release: target.release + u32::from(is_idle), ..target }
+                let mut coordinators = self.list_in_mode(Role::Coordinator, Mode::Active).iter();
+                if coordinators.any(|id| state.servers[id.index()].release < target.release) {
+                    return Err("an upgrade is in progress");
+                }
+                Target { release: target.release + 1, ..target }
             }
-            Admin::KillTask | Admin::Dump | Admin::Restore => return None,
+            Admin::KillTask | Admin::Dump | Admin::Restore => {
+                return Err("the command is not for the Agency");
+            }
         };
-        (changed != target).then(|| Transaction::default().set(state, Entry::Target(changed)))
+        Ok(Transaction::default().set(state, Entry::Target(changed)))
+    }
+
+    /// Without `to`, the target is one of the servers that share least with the other replicas.
+    fn plan_move(
+        &self,
+        shard: ShardId,
+        from: Option<ServerId>,
+        to: Option<ServerId>,
+        random: &mut impl Draw,
+    ) -> Result<Transaction, &'static str> {
+        let plan = Some(self.state.plans[shard]).filter(|plan| plan.job.is_none());
+        let plan = plan.ok_or("the shard is already moving")?;
+        let from = choose_server(from, plan.servers, random).ok_or("`FROM` has no replica of the shard")?;
+        let targets = self.list_usable().difference(plan.servers);
+        let overlap = |server| self.hosts.measure_overlap(server, plan.servers.without(from));
+        let min_overlap = targets.iter().map(overlap).min();
+        let targets = targets.filter(|server| to.is_some() || Some(overlap(server)) == min_overlap);
+        let to =
+            choose_server(to, targets, random).ok_or("`TO` must be active, GOOD and without the shard")?;
+        let plan = self.start_move(shard, MoveShard { from, to, keeps_source: false });
+        Ok(Transaction::default().set_plan(self.state, shard, plan))
     }
 }
 

@@ -14,7 +14,7 @@ use super::config::{Bug, Config, FOLLOWER_DROPPED, TAKING_OVER};
 use super::ids::{ServerId, ServerSet, ShardId};
 use super::message::{Action, Message, Origin, ShardRequest, ShardResult};
 use super::monitor::Event;
-use super::storage::{BUCKETS, Change, Document, ShardData, Storage};
+use super::storage::{BUCKETS, Change, Document, Documents, ShardData, Storage};
 use super::store::{AgencyState, Current, Entry, Plan, Transaction};
 use super::task::Ctx;
 use crate::base::SimDuration;
@@ -127,7 +127,7 @@ impl Leadership {
             (self.plan, self.current, self.proposal) = (plan, current, None);
         }
         if self.has_taken_over() && !had_taken_over {
-            ctx.observe(Event::TookOver { shard: self.shard, term: plan.term });
+            ctx.observe(Event::TookOver { shard: self.shard, term: plan.term, epoch: current.epoch });
         }
         // An unlisted follower may have deleted its copy because of a Plan that the leader has missed.
         let may_lack_copy = |server| is_new_plan && !current.candidates.contains(server);
@@ -148,10 +148,15 @@ impl Leadership {
         ctx: &mut Ctx,
     ) -> Option<ShardResult> {
         let has_resigned = self.plan.is_resigning && !self.config().has_bug(Bug::ReclaimsResignedShard);
+        let (shard, data) = (self.shard, storage.get(self.shard).expect("a leader has its shard"));
+        // A read-only shard cannot confirm its leadership, but an operator still needs its documents.
+        if matches!(request.action, Action::Dump) && self.has_taken_over() && self.is_read_only() {
+            ctx.observe(Event::ServedRead { shard, term: self.plan.term });
+            return Some(ShardResult::Dumped(Arc::new(self.list_committed_documents(data))));
+        }
         if self.committed_tick < TAKEOVER_TICK || has_resigned {
             return Some(ShardResult::NotLeader);
         }
-        let (shard, data) = (self.shard, storage.get(self.shard).expect("a leader has its shard"));
         if let (Action::Document(Operation::Read { key }), false) =
             (&request.action, self.config().fence_reads)
         {
@@ -161,12 +166,14 @@ impl Leadership {
                 uncommitted.find(|(written, _)| written == key).map_or(data.read(*key), |(_, old)| *old);
             return Some(ShardResult::Done(Answer::Value(value)));
         }
-        let joined = self.list_followers(|follower| follower.status == FollowerStatus::Joined);
-        if self.current.in_sync.len().min(joined.len() + 1) < self.config().write_concern {
+        if self.is_read_only() {
             ctx.observe(Event::Counted("refusals_by_write_concern", 1));
             return Some(ShardResult::ReadOnly);
         }
         let (result, change) = self.execute(request, data)?;
+        if !request.action.is_write() {
+            ctx.observe(Event::ServedRead { shard, term: self.plan.term });
+        }
         let written = change.iter().flat_map(|change| &change.documents);
         let overwritten = written.map(|(key, _)| (*key, data.read(*key))).collect();
         if let Some(change) = &change {
@@ -180,6 +187,19 @@ impl Leadership {
         self.replicate(false, ctx);
         self.advance(ctx);
         None
+    }
+
+    fn is_read_only(&self) -> bool {
+        let joined = self.list_followers(|follower| follower.status == FollowerStatus::Joined);
+        self.current.in_sync.len().min(joined.len() + 1) < self.config().write_concern
+    }
+
+    fn list_committed_documents(&self, data: &ShardData) -> Documents {
+        let mut documents = data.documents.clone();
+        for (key, old) in self.pending.iter().rev().flat_map(|pending| &pending.overwritten) {
+            documents.entry(*key).and_modify(|document| document.value = *old);
+        }
+        documents
     }
 
     /// Returns `None` if the origin has already sent a later write.

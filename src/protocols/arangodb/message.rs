@@ -12,8 +12,8 @@ use crate::replication::payload_sizes;
 use crate::workload::{Answer, Operation};
 
 pub(crate) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
-    &["Read", "Write", "Done", "Unavailable", "Forward", "ShardResponse"],
-    &["Heartbeat", "AgencyUpdate", "Transact", "Operate"],
+    &["Read", "Write", "Done", "Unavailable", "Forward", "ShardResponse", "ToolResponse"],
+    &["Heartbeat", "AgencyUpdate", "Transact", "Operate", "CommandResult"],
     &["Replicate", "Replicated", "NotFollowing", "SyncShard", "ShardCopy"],
     &["TailLog", "LogTail", "ServerCopy", "TaskStatus", "LaunchTask", "StopTask"],
 ];
@@ -30,6 +30,11 @@ pub(crate) enum Message {
         id: RequestId,
         result: ShardResult,
     },
+    /// A coordinator passes a result on to the dump and restore tool.
+    ToolResponse {
+        id: RequestId,
+        result: ShardResult,
+    },
     /// Bit `i` of `lost_shards` is set if Current lists the server for shard `i`, but its disk lacks the shard.
     Heartbeat {
         revision: u64,
@@ -43,7 +48,13 @@ pub(crate) enum Message {
         transaction: Transaction,
     },
     Operate {
+        number: u64,
         command: Admin,
+    },
+    /// The error is the reason for the refusal.
+    CommandResult {
+        number: u64,
+        result: Result<(), &'static str>,
     },
     /// Contains the entries after the tick `after`. An entry without a change only confirms the leadership.
     Replicate {
@@ -92,8 +103,10 @@ pub(crate) enum Message {
         end: LogPosition,
         shards: Vec<Option<Arc<ShardData>>>,
     },
+    /// Bit `i` of `stored_shards` is set if the server has a copy of shard `i`.
     TaskStatus {
         is_running: bool,
+        stored_shards: u64,
         release: u32,
     },
     LaunchTask {
@@ -107,7 +120,8 @@ pub(crate) enum Message {
 
 payload_sizes! { Message:
     Forward { request } => 48 + if let Action::Restore(documents) = &request.action { 32 * documents.len() as u32 } else { 24 },
-    ShardResponse { result } => 40 + if let ShardResult::Dumped(documents) = result { 32 * documents.len() as u32 } else { 24 },
+    ShardResponse { result } => 40 + result.size(),
+    ToolResponse { result } => 40 + result.size(),
     AgencyUpdate { state } => 16 + state.as_ref().map_or(0, |state| state.size()),
     Transact { transaction } => transaction.size(),
     Replicate { entries } => 48 + entries.iter().map(|entry| entry.as_ref().map_or(8, |change| change.size())).sum::<u32>(),
@@ -115,7 +129,7 @@ payload_sizes! { Message:
     ShardCopy { data } => 48 + data.size(),
     LogTail { changes } => 48 + changes.iter().map(|(_, change)| change.size()).sum::<u32>(),
     ServerCopy { shards } => 48 + shards.iter().map(|data| data.as_ref().map_or(8, |data| data.size())).sum::<u32>(),
-    Heartbeat | Operate | Replicated | NotFollowing | TailLog | TaskStatus | LaunchTask | StopTask => 64,
+    Heartbeat | Operate | CommandResult | Replicated | NotFollowing | TailLog | TaskStatus | LaunchTask | StopTask => 64,
 }
 
 /// An origin has at most one open request, and its request ids increase.
@@ -125,9 +139,9 @@ pub(crate) enum Origin {
         client: u32,
         lane: u32,
     },
-    /// The dump and restore tool on a coordinator.
+    /// The dump and restore tool of an operator.
     Tool {
-        coordinator: u32,
+        node: u32,
     },
 }
 
@@ -151,6 +165,12 @@ pub(crate) enum Action {
     Restore(Arc<Documents>),
 }
 
+impl Action {
+    pub(super) fn is_write(&self) -> bool {
+        !matches!(self, Action::Dump | Action::Document(Operation::Read { .. }))
+    }
+}
+
 #[derive(Clone, Hash, Debug)]
 pub(crate) enum ShardResult {
     Done(Answer),
@@ -159,6 +179,12 @@ pub(crate) enum ShardResult {
     NotLeader,
     /// HTTP status 403: fewer replicas than the write concern are in sync.
     ReadOnly,
+}
+
+impl ShardResult {
+    fn size(&self) -> u32 {
+        if let ShardResult::Dumped(documents) = self { 32 * documents.len() as u32 } else { 24 }
+    }
 }
 
 #[derive(Clone, Copy, Hash, Debug)]

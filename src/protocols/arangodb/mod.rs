@@ -7,10 +7,11 @@
 //! |---|---|
 //! | every node | `node` runs a `task`, and on agents also the consensus protocol |
 //! | Agency | `store`, `supervision`, `jobs`; other roles use `agency_cache` |
-//! | coordinators | `coordinator`, `dump` |
+//! | coordinators | `coordinator` |
 //! | DB servers | `db_server`, `leader`, `follower`, `secondary`, `storage` |
-//! | operators | `admin`, `scheduler` |
-//! | invariants | `monitor` |
+//! | operators | `admin`, `operator`, `dump`, `scheduler` |
+//! | placement | `hosts` |
+//! | invariants and counters | `monitor`, `measures` |
 //!
 //! A client's write starts at `Coordinator::on_request`, and continues at `Leadership::on_request`.
 
@@ -21,12 +22,15 @@ mod coordinator;
 mod db_server;
 mod dump;
 mod follower;
+mod hosts;
 mod ids;
 mod jobs;
 mod leader;
+mod measures;
 mod message;
 mod monitor;
 mod node;
+mod operator;
 mod protocol;
 mod scheduler;
 mod secondary;

@@ -1,13 +1,16 @@
 //! The invariants of an ArangoDB cluster, and its counters.
 //!
 //! The monitor knows the Agency's state from the first agent that applies each transaction. It knows the
-//! revision of each durable document on each server. It does not check the consensus protocol of the agents.
+//! revision of each durable document on each server. Of the consensus protocol, it checks only the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::admin::Admin;
 use super::config::{Config, Role};
+use super::hosts::Hosts;
 use super::ids::{ServerId, ServerSet, ShardId};
+use super::measures::{Lineage, Outages};
 use super::storage::{LogPosition, Revision};
 use super::store::{AgencyState, Current, Entry, Health, Mode, Plan, Transaction};
 use crate::base::keys::CheckSpec;
@@ -23,17 +26,20 @@ pub(crate) enum Event {
     Supervises { term: u64 },
     FirstHeartbeat { server: ServerId },
     Judged { server: ServerId, health: Health },
-    // Disks of DB servers.
+    // Coordinators.
+    WriteStarted { shard: ShardId },
+    WriteFinished { shard: ShardId },
+    // DB servers and their disks.
+    LearnedTerm { shard: ShardId, term: u64 },
     LostDisk,
     Loaded { shard: ShardId, revisions: BTreeMap<u32, Revision> },
     Stored { shard: ShardId, key: u32, revision: Revision },
     // Shard leaders.
-    TookOver { shard: ShardId, term: u64 },
+    TookOver { shard: ShardId, term: u64, epoch: u64 },
     Accepted { shard: ShardId, version: u64, clock: SimTime },
     Acknowledged { shard: ShardId, key: u32, revision: Revision },
     ServedRead { shard: ShardId, term: u64 },
     Dropped { shard: ShardId, server: ServerId },
-    Deposed { shard: ShardId, term: u64 },
     // Followers.
     Follows { shard: ShardId, following_term: Option<u64> },
     Synchronised { shard: ShardId },
@@ -42,7 +48,13 @@ pub(crate) enum Event {
     ReachedAgency { clock: SimTime },
     Logged { position: LogPosition, digest: u64 },
     CaughtUp { server: ServerId, position: LogPosition, digest: u64 },
+    // The scheduler.
+    LacksSecondary { primary: ServerId },
     // All roles.
+    Commanded { command: Admin },
+    CommandAccepted { command: Admin },
+    CommandRefused { command: Admin, reason: &'static str },
+    CommandTimedOut { command: Admin },
     Launched { role: Role, release: u32 },
     Counted(&'static str, u64),
 }
@@ -79,8 +91,15 @@ const ISOLATION: CheckSpec = CheckSpec {
     name: "isolation-limit",
     doc: "A primary that has a secondary accepts no write after `isolation_limit` without contact to the Agency.",
 };
+const AGREEMENT: CheckSpec = CheckSpec {
+    name: "agency-agreement",
+    doc: "All agents apply the same transaction at each revision of the Agency.",
+};
 
-const COUNTERS: [&str; 15] = [
+const COUNTERS: &[&str] = &[
+    "acknowledged_writes_lost",
+    "shard_outages",
+    "longest_shard_outage_ms",
     "agency_transactions",
     "agency_leaders",
     "servers_failed",
@@ -93,6 +112,12 @@ const COUNTERS: [&str; 15] = [
     "servers_added",
     "servers_cleaned_out",
     "servers_upgraded",
+    "secondaries_replaced",
+    "secondaries_missing",
+    "shards_sharing_a_host",
+    "commands_accepted",
+    "commands_refused",
+    "commands_unanswered",
     "dumps_consistent",
     "dumps_inconsistent",
     "restores",
@@ -100,8 +125,12 @@ const COUNTERS: [&str; 15] = [
 
 pub(super) struct ClusterMonitor {
     config: Config,
+    hosts: Hosts,
     violations: Violations,
     state: Arc<AgencyState>,
+    /// The transaction of each revision.
+    transactions: BTreeMap<u64, Arc<Transaction>>,
+    commands: u64,
     shards: Vec<ShardHistory>,
     servers: Vec<ServerHistory>,
     counters: BTreeMap<&'static str, u64>,
@@ -118,12 +147,22 @@ struct ShardHistory {
     /// The failover candidates before the latest takeover.
     earlier_candidates: ServerSet,
     dropped: ServerSet,
+    lineage: Lineage,
+    outages: Outages,
 }
 
-/// What a server has reported since its last crash.
+impl ShardHistory {
+    fn record_inheritance(&mut self, leader: ServerId, epoch: u64) {
+        let revisions = self.stored.get(&leader).into_iter().flat_map(BTreeMap::values);
+        let inherited = revisions.filter(|revision| revision.0 < epoch).max();
+        self.lineage.on_takeover(epoch, inherited.copied().unwrap_or_default());
+    }
+}
+
+/// The reports of a server since its last crash.
 #[derive(Clone, Default)]
 struct ServerHistory {
-    deposed_terms: BTreeMap<ShardId, u64>,
+    learned_terms: BTreeMap<ShardId, u64>,
     following_terms: BTreeMap<ShardId, u64>,
     heartbeats: BTreeSet<ServerId>,
     agency_contact: Option<SimTime>,
@@ -135,10 +174,15 @@ impl Monitor<Event> for ClusterMonitor {
         let server = ServerId(node.0);
         self.record(server, event);
         match *event {
-            Event::Transacted { ref state, ref transaction } => self.on_transaction(at, state, transaction),
+            Event::Transacted { ref state, ref transaction } => {
+                self.check_agreement(at, node, state.revision, transaction);
+                self.on_transaction(at, state, transaction);
+            }
+            Event::WriteStarted { shard } => self.shards[shard].outages.on_write_started(at),
+            Event::WriteFinished { shard } => self.shards[shard].outages.on_write_finished(at),
             Event::Acknowledged { shard, key, .. } => self.check_candidates(at, shard, key..=key),
             Event::Loaded { shard, .. } => self.check_candidates(at, shard, 0..=u32::MAX),
-            Event::TookOver { shard, .. } => self.on_takeover(at, server, shard),
+            Event::TookOver { shard, epoch, .. } => self.on_takeover(at, server, shard, epoch),
             Event::Accepted { shard, version, clock } => {
                 self.check_writer(at, server, (shard, version), clock);
             }
@@ -161,22 +205,34 @@ impl Monitor<Event> for ClusterMonitor {
     }
 
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
-        COUNTERS.map(|name| (name, self.counters.get(name).copied().unwrap_or(0))).to_vec()
+        COUNTERS.iter().map(|name| (*name, self.read_counter(name))).collect()
     }
 }
 
 impl ClusterMonitor {
-    pub(super) const CHECKS: &[CheckSpec] =
-        &[ONE_LEADER, IN_SYNC, PRECONDITIONS, DEPOSED_READS, KEEPS_FOLLOWERS, HEALTH, SECONDARY, ISOLATION];
+    pub(super) const CHECKS: &[CheckSpec] = &[
+        ONE_LEADER,
+        IN_SYNC,
+        PRECONDITIONS,
+        DEPOSED_READS,
+        KEEPS_FOLLOWERS,
+        HEALTH,
+        SECONDARY,
+        ISOLATION,
+        AGREEMENT,
+    ];
 
-    pub(super) fn new(config: &Config) -> Self {
+    pub(super) fn new(config: &Config, hosts: Hosts) -> Self {
         let unchecked: &[CheckSpec] =
             if config.secondaries > 0 { &[IN_SYNC, KEEPS_FOLLOWERS] } else { &[SECONDARY, ISOLATION] };
         let checks: Vec<CheckSpec> =
             Self::CHECKS.iter().copied().filter(|check| !unchecked.contains(check)).collect();
         ClusterMonitor {
             config: *config,
+            hosts,
             violations: Violations::only(&checks),
+            transactions: BTreeMap::new(),
+            commands: 0,
             state: Arc::new(AgencyState::new(config)),
             shards: vec![ShardHistory::default(); config.shards as usize],
             servers: vec![ServerHistory::default(); config.nodes() as usize],
@@ -187,6 +243,35 @@ impl ClusterMonitor {
     fn count(&mut self, name: &'static str, amount: impl Into<u64>) {
         debug_assert!(COUNTERS.contains(&name), "{name} is not in `COUNTERS`");
         *self.counters.entry(name).or_default() += amount.into();
+    }
+
+    fn read_counter(&self, name: &str) -> u64 {
+        let counted = |name: &str| self.counters.get(name).copied().unwrap_or(0);
+        let outages = self.shards.iter().map(|shard| shard.outages.close());
+        let count_lost = |shard: &ShardHistory| {
+            shard.lineage.count_lost_writes(shard.stored.values().any(|stored| !stored.is_empty()))
+        };
+        match name {
+            "acknowledged_writes_lost" => self.shards.iter().map(count_lost).sum(),
+            "shard_outages" => outages.map(|outages| outages.count).sum(),
+            "longest_shard_outage_ms" => {
+                outages.map(|one| one.longest.as_ns() / 1_000_000).max().unwrap_or(0)
+            }
+            "shards_sharing_a_host" => {
+                self.state.plans.iter().filter(|plan| self.shares_host(plan)).count() as u64
+            }
+            "commands_unanswered" => {
+                self.commands.saturating_sub(counted("commands_accepted") + counted("commands_refused"))
+            }
+            _ => counted(name),
+        }
+    }
+
+    /// Returns true if two replicas of a shard, including the secondary, are on the same host.
+    fn shares_host(&self, plan: &Plan) -> bool {
+        let is_secondary = |server| self.state.mode(server) == Mode::SecondaryOf(plan.leader);
+        let replicas = self.config.data_servers().filter(is_secondary).union(plan.servers);
+        replicas.iter().any(|server| self.hosts.measure_overlap(server, replicas)[0] > 0)
     }
 
     fn report(&mut self, at: SimTime, check: CheckSpec, detail: String) {
@@ -215,12 +300,13 @@ impl ClusterMonitor {
             Event::Acknowledged { shard, key, revision } => {
                 let latest = self.shards[shard].acknowledged.entry(key).or_default();
                 *latest = revision.max(*latest);
+                self.shards[shard].lineage.on_acknowledged(revision);
             }
             Event::Dropped { shard, server } => {
                 self.shards[shard].dropped = self.shards[shard].dropped.with(server);
             }
-            Event::Deposed { shard, term } => {
-                own.deposed_terms.insert(shard, term);
+            Event::LearnedTerm { shard, term } => {
+                own.learned_terms.insert(shard, term);
             }
             Event::Follows { shard, following_term: Some(term) } => {
                 own.following_terms.insert(shard, term);
@@ -234,7 +320,11 @@ impl ClusterMonitor {
             }
             Event::ReachedAgency { clock } => own.agency_contact = Some(clock),
             Event::Logged { position, digest } => own.logged = Some((position, digest)),
-            Event::Launched { .. } => own.deposed_terms.clear(),
+            Event::Launched { .. } => own.learned_terms.clear(),
+            Event::LacksSecondary { .. } => self.count("secondaries_missing", true),
+            Event::Commanded { .. } => self.commands += 1,
+            Event::CommandAccepted { .. } => self.count("commands_accepted", true),
+            Event::CommandRefused { .. } => self.count("commands_refused", true),
             Event::Counted(name, amount) => self.count(name, amount),
             _ => {}
         }
@@ -243,7 +333,7 @@ impl ClusterMonitor {
     fn check_against_own_history(&mut self, at: SimTime, server: ServerId, event: &Event) {
         let (own, node) = (&self.servers[server.index()], server.node());
         let (check, detail) = match *event {
-            Event::ServedRead { shard, term } if own.deposed_terms.get(&shard) >= Some(&term) => (
+            Event::ServedRead { shard, term } if own.learned_terms.get(&shard) > Some(&term) => (
                 DEPOSED_READS,
                 format!("{node} serves a read of shard {shard}, but knows that term {term} has ended"),
             ),
@@ -326,9 +416,10 @@ impl ClusterMonitor {
         }
     }
 
-    /// The loss of all copies is no violation. The checks of the history report the lost writes.
-    fn on_takeover(&mut self, at: SimTime, server: ServerId, shard: ShardId) {
+    /// The loss of all copies is no violation. The counter `acknowledged_writes_lost` reports the lost writes.
+    fn on_takeover(&mut self, at: SimTime, server: ServerId, shard: ShardId, epoch: u64) {
         let history = &mut self.shards[shard];
+        history.record_inheritance(server, epoch);
         if history.without_disk.contains(server)
             && history.earlier_candidates.difference(history.without_disk).is_empty()
         {
@@ -338,11 +429,26 @@ impl ClusterMonitor {
         self.check_candidates(at, shard, 0..=u32::MAX);
     }
 
+    fn check_agreement(&mut self, at: SimTime, node: NodeId, revision: u64, transaction: &Arc<Transaction>) {
+        if self.transactions.entry(revision).or_insert_with(|| transaction.clone()) != transaction {
+            let detail = format!(
+                "{node} applies a transaction at revision {revision} that differs from an earlier one"
+            );
+            self.report(at, AGREEMENT, detail);
+        }
+    }
+
     fn on_transaction(&mut self, at: SimTime, state: &Arc<AgencyState>, transaction: &Transaction) {
         if state.revision <= self.state.revision {
             return;
         }
         let before = std::mem::replace(&mut self.state, state.clone());
+        // A leader can crash before it reports its takeover, although its first write has reached the disk.
+        for (shard, current) in state.currents.iter().enumerate() {
+            if current.epoch != before.currents[shard].epoch {
+                self.shards[shard].record_inheritance(current.leader, current.epoch);
+            }
+        }
         // An agent can crash between a transaction and its report, and then restart from a snapshot.
         if state.revision > before.revision + 1 {
             return;
@@ -365,6 +471,8 @@ impl ClusterMonitor {
                         "servers_cleaned_out",
                         (old.mode, record.mode) == (Mode::CleaningOut, Mode::Spare),
                     );
+                    let was_secondary = matches!(old.mode, Mode::SecondaryOf(_));
+                    self.count("secondaries_replaced", was_secondary && record.mode == Mode::Spare);
                     self.count("servers_upgraded", record.release > old.release);
                 }
                 _ => {}
@@ -411,5 +519,22 @@ impl ClusterMonitor {
             }
         }
         self.check_candidates(at, shard, 0..=u32::MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::keys::Settings;
+
+    #[test]
+    fn deposed_read_is_found_without_a_step_down() {
+        let config = Config::from_settings(&Settings::default(), &[]);
+        let mut monitor = ClusterMonitor::new(&config, Hosts::new(config.nodes(), None));
+        for (term, is_deposed) in [(1, false), (2, true)] {
+            monitor.observe(SimTime::ZERO, NodeId(5), &Event::LearnedTerm { shard: 0, term });
+            monitor.observe(SimTime::ZERO, NodeId(5), &Event::ServedRead { shard: 0, term: 1 });
+            assert_eq!(monitor.violation(DEPOSED_READS.name).is_some(), is_deposed);
+        }
     }
 }

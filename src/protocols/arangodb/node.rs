@@ -224,7 +224,11 @@ impl<G: Consensus> Process for Node<G> {
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
-        if let TaskState::DbServer(server) = &self.task.state { server.list_values(keys) } else { None }
+        if let TaskState::DbServer(server) = &self.task.state { Some(server.list_values(keys)) } else { None }
+    }
+
+    fn stores_key(&self, key: u32) -> bool {
+        matches!(&self.task.state, TaskState::DbServer(server) if server.stores_key(key))
     }
 
     fn waits_for(&self) -> Option<String> {

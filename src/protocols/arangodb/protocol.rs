@@ -1,17 +1,15 @@
 //! Adds ArangoDB to the list of protocols, and defines its clients.
 
-use std::sync::Arc;
-
 use super::admin::Admin;
 use super::config::{self, Config};
+use super::hosts::Hosts;
 use super::message::{Request, Response};
 use super::monitor::ClusterMonitor;
 use super::node::{Consensus, Node};
 use super::task::ClusterConfig;
+use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
-use crate::base::{NodeId, Seed};
 use crate::concat_slices;
-use crate::placement::Server;
 use crate::protocols::setting_problems::check_election_timeout;
 use crate::replication::estimate_election_time;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
@@ -53,6 +51,11 @@ pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
 fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = Config::from_settings(settings, &[]);
     let mut problems = config.problems();
+    if let Some(network) =
+        around.network.filter(|_| problems.is_empty() && around.nodes == Some(config.nodes()))
+    {
+        problems.extend(config.check_hosts(&Hosts::new(config.nodes(), network.topology.as_deref())));
+    }
     if around.loses_all_messages() {
         problems
             .push(KeyProblem::new("loss", "the cluster cannot start: every message between nodes is lost"));
@@ -69,11 +72,10 @@ fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -
 
 fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let config = Config::from_settings(&scenario.protocol_settings, &scenario.bugs);
-    let locate = |node| Server::from_topology(NodeId(node), scenario.network.topology.as_deref());
-    let locations: Arc<[Server]> = (0..scenario.nodes).map(locate).collect();
+    let hosts = Hosts::new(scenario.nodes, scenario.network.topology.as_deref());
     let read_config = |settings: &Settings| ClusterConfig {
         config: config.with_timers_of(&Config::from_settings(settings, &scenario.bugs)),
-        locations: locations.clone(),
+        hosts: hosts.clone(),
         client_timeout: scenario.clients.timeout,
     };
     let recovery = scenario.find_longest_time(|settings| {
@@ -87,7 +89,7 @@ fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn 
     Simulation::<Node<G>, _, _>::new(read_config(&scenario.protocol_settings))
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(DocumentService, &scenario.clients, config.coordinators))
-        .with_monitor(ClusterMonitor::new(&config))
+        .with_monitor(ClusterMonitor::new(&config, hosts.clone()))
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_recovery_time(recovery)

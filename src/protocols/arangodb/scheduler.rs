@@ -1,12 +1,17 @@
 //! A scheduler outside the cluster, like ArangoDB's Mesos framework (`src/CaretakerCluster.cpp` and
-//! `src/ArangoManager.cpp` there). It launches tasks, replaces lost ones, and performs rolling upgrades.
+//! `src/ArangoManager.cpp` there). It launches tasks, assigns secondaries, replaces lost tasks, and performs
+//! rolling upgrades.
 //!
 //! The scheduler keeps its decisions in the Agency, so it continues after its own restart.
 
+use std::sync::Arc;
+
 use super::agency_cache::AgencyCache;
 use super::config::Role;
+use super::hosts::Hosts;
 use super::ids::{ServerId, ServerSet};
 use super::message::Message;
+use super::monitor::Event;
 use super::store::{AgencyState, Bootstrap, Current, Entry, Mode, Plan, ServerRecord, Transaction};
 use super::task::{Ctx, Timer};
 use crate::base::SimDuration;
@@ -16,29 +21,35 @@ pub(super) struct Scheduler {
     pub(super) cache: AgencyCache,
     /// Indexed by server id. The scheduler has the highest id, and no entry.
     tasks: Vec<TaskView>,
+    hosts: Hosts,
+    /// The primaries for which the scheduler has reported that no secondary is available.
+    unprotected: ServerSet,
 }
 
 #[derive(Clone, Copy, Default, Debug)]
 struct TaskView {
     /// The release that the task runs, according to its latest report.
     running: Option<u32>,
+    stored_shards: u64,
     silence: SimDuration,
 }
 
 impl Scheduler {
-    pub(super) fn start(cache: AgencyCache, ctx: &mut Ctx) -> Self {
+    pub(super) fn start(cache: AgencyCache, hosts: Hosts, ctx: &mut Ctx) -> Self {
         ctx.set_timer(Timer::Supervise, cache.config.supervision_interval);
-        Scheduler { tasks: vec![TaskView::default(); cache.id.index()], cache }
+        let tasks = vec![TaskView::default(); cache.id.index()];
+        Scheduler { tasks, cache, hosts, unprotected: ServerSet::default() }
     }
 
     pub(super) fn on_message(&mut self, from: ServerId, message: Message, ctx: &mut Ctx) {
         match message {
-            Message::AgencyUpdate { state: Some(state) } => {
-                self.cache.update(state, ctx);
-            }
-            Message::TaskStatus { is_running, release } => {
-                self.tasks[from.index()] =
-                    TaskView { running: is_running.then_some(release), silence: SimDuration::ZERO };
+            Message::AgencyUpdate { state: Some(state) } => self.update_cache(&state, ctx),
+            Message::TaskStatus { is_running, stored_shards, release } => {
+                self.tasks[from.index()] = TaskView {
+                    running: is_running.then_some(release),
+                    stored_shards,
+                    silence: SimDuration::ZERO,
+                };
                 let wanted = self.cache.state().map_or(release, |state| state.servers[from.index()].release);
                 if !is_running && self.may_launch(from) {
                     ctx.send(from.node(), Message::LaunchTask { release: wanted });
@@ -47,6 +58,18 @@ impl Scheduler {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// After a failover, the old primary gets another `task_timeout` to return as the secondary.
+    fn update_cache(&mut self, state: &Arc<AgencyState>, ctx: &mut Ctx) {
+        let before = self.cache.state().cloned();
+        let has_changed = self.cache.update(state.clone(), ctx);
+        let Some(before) = before.filter(|_| has_changed) else { return };
+        for server in self.cache.config.data_servers().iter() {
+            if before.mode(server) == Mode::Active && matches!(state.mode(server), Mode::SecondaryOf(_)) {
+                self.tasks[server.index()] = TaskView::default();
+            }
         }
     }
 
@@ -76,19 +99,47 @@ impl Scheduler {
         let interval = self.cache.config.supervision_interval;
         ctx.set_timer(Timer::Supervise, interval);
         self.tasks.iter_mut().for_each(|task| task.silence = task.silence + interval);
-        let Some(state) = self.cache.state().filter(|state| state.target.bootstrap != Bootstrap::Waiting)
-        else {
-            return;
-        };
+        let state = self.cache.state().filter(|state| state.target.bootstrap != Bootstrap::Waiting);
+        let Some(state) = state.cloned() else { return };
         let lost =
             self.list_tasks().filter(|server| self.is_lost(server) && state.mode(server) == Mode::Active);
-        for step in lost
-            .iter()
-            .filter_map(|server| self.replace_task(state, server))
-            .chain(self.continue_upgrade(state))
-        {
-            self.cache.transact(&step, ctx);
+        let mut steps: Vec<Transaction> =
+            lost.iter().filter_map(|server| self.replace_task(&state, server)).collect();
+        if self.cache.config.secondaries > 0 {
+            steps.extend(self.assign_secondaries(&state, ctx));
         }
+        steps.extend(self.continue_upgrade(&state));
+        steps.iter().for_each(|step| self.cache.transact(step, ctx));
+    }
+
+    /// Gives a spare on another host to each primary that has no secondary, or a lost one. If the primary is lost
+    /// too, the lost secondary keeps its role, because it may return with the only copy.
+    fn assign_secondaries(&mut self, state: &AgencyState, ctx: &mut Ctx) -> Option<Transaction> {
+        let servers = self.cache.config.data_servers();
+        let find_secondary =
+            |primary| servers.iter().find(|id| state.mode(*id) == Mode::SecondaryOf(primary));
+        let primaries = servers.filter(|id| {
+            let needs_secondary = find_secondary(id).is_none_or(|secondary| self.is_lost(secondary));
+            state.mode(id) == Mode::Active && self.is_running(id) && needs_secondary
+        });
+        let mut spares: Vec<ServerId> =
+            servers.filter(|id| state.mode(id) == Mode::Spare && !self.is_lost(id)).iter().collect();
+        spares.sort_by_key(|spare| !self.is_running(*spare));
+        let pairs = self.hosts.pair_secondaries(primaries, &spares);
+
+        let unprotected = primaries.difference(pairs.iter().map(|(primary, _)| *primary).collect());
+        for primary in unprotected.difference(self.unprotected).iter() {
+            ctx.observe(Event::LacksSecondary { primary });
+        }
+        self.unprotected = unprotected;
+        let mut updates = Vec::new();
+        for (primary, spare) in pairs.into_iter().filter(|(_, spare)| self.is_running(*spare)) {
+            updates.extend(find_secondary(primary).map(|lost| state.create_mode_entry(lost, Mode::Spare)));
+            updates.push(state.create_mode_entry(spare, Mode::SecondaryOf(primary)));
+        }
+        // A delayed transaction must not give a primary a second secondary.
+        let preconditions = servers.iter().map(|id| Entry::Server(id, state.servers[id.index()])).collect();
+        (!updates.is_empty()).then_some(Transaction { preconditions, updates })
     }
 
     /// Agents and DB servers without a secondary must return with their disks, so the scheduler waits for them.
@@ -98,8 +149,15 @@ impl Scheduler {
             Role::Coordinator => (config.servers_of(Role::Coordinator), Mode::Spare),
             _ => (config.data_servers(), Mode::SecondaryOf(lost)),
         };
-        let successor =
-            successors.iter().find(|server| state.mode(*server) == wanted && self.is_running(*server))?;
+        // A secondary without its first copy would replace the shards with empty ones.
+        let has_copy = |server: ServerId| {
+            let is_stored = |shard: usize| self.tasks[server.index()].stored_shards >> shard & 1 == 1;
+            let is_needed =
+                |shard: &usize| state.plans[*shard].leader == lost && state.currents[*shard].epoch > 0;
+            (0..state.plans.len()).filter(is_needed).all(is_stored)
+        };
+        let is_ready = |server: &ServerId| state.mode(*server) == wanted && self.is_running(*server);
+        let successor = successors.iter().filter(is_ready).find(|server| has_copy(*server))?;
         let demoted = if wanted == Mode::Spare { Mode::Spare } else { Mode::SecondaryOf(successor) };
         let mut transaction = Transaction::default()
             .set(state, state.create_mode_entry(lost, demoted))

@@ -176,6 +176,13 @@ impl Storage {
         &self.shards
     }
 
+    /// Returns a bit set.
+    pub(super) fn list_stored_shards(&self) -> u64 {
+        (0..self.shards.len())
+            .filter(|shard| self.get(*shard).is_some())
+            .fold(0, |set, shard| set | 1 << shard)
+    }
+
     pub(super) fn apply(&mut self, shard: ShardId, change: &Arc<Change>, ctx: &mut Ctx) {
         let data = self.shards[shard].as_mut().expect("a server receives changes only after a full copy");
         Arc::make_mut(data).apply(change);

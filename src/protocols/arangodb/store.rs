@@ -20,13 +20,17 @@ pub(crate) struct AgencyState {
     pub(super) target: Target,
     pub(super) plans: Vec<Plan>,
     pub(super) currents: Vec<Current>,
+    /// The revision at which Current of each shard last changed.
+    pub(super) current_revisions: Vec<u64>,
     pub(super) servers: Vec<ServerRecord>,
     pub(super) health: Vec<Health>,
     /// Identifies the latest start of each server.
     pub(super) reboot_ids: Vec<u64>,
+    /// The number of the latest accepted command from each node.
+    pub(super) commands: Vec<u64>,
 }
 
-/// The wishes of operators.
+/// The configuration that operators have requested.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(crate) struct Target {
     pub(super) bootstrap: Bootstrap,
@@ -119,6 +123,7 @@ pub(crate) enum Entry {
     Server(ServerId, ServerRecord),
     Health(ServerId, Health),
     RebootId(ServerId, u64),
+    Command(ServerId, u64),
 }
 
 /// Writes all `updates` if the Agency contains all `preconditions`.
@@ -172,7 +177,7 @@ impl AgencyState {
             let mode = match role {
                 Role::Coordinator if position >= config.active_coordinators => Mode::Spare,
                 Role::DbServer if position >= config.active_dbservers => Mode::Spare,
-                Role::Secondary => Mode::SecondaryOf(ServerId(server.0 - config.dbservers)),
+                Role::Secondary => Mode::Spare,
                 _ => Mode::Active,
             };
             ServerRecord { mode, ..ServerRecord::default() }
@@ -183,9 +188,11 @@ impl AgencyState {
             target: Target { dbservers, coordinators, ..Target::default() },
             plans: vec![Plan::default(); config.shards as usize],
             currents: vec![Current::default(); config.shards as usize],
+            current_revisions: vec![0; config.shards as usize],
             servers: (0..config.nodes()).map(ServerId).map(create_record).collect(),
             health: vec![Health::Bad; config.nodes() as usize],
             reboot_ids: vec![0; config.nodes() as usize],
+            commands: vec![0; config.nodes() as usize],
         }
     }
 
@@ -224,6 +231,7 @@ impl AgencyState {
             Entry::Server(server, _) => Entry::Server(server, self.servers[server.index()]),
             Entry::Health(server, _) => Entry::Health(server, self.health[server.index()]),
             Entry::RebootId(server, _) => Entry::RebootId(server, self.reboot_ids[server.index()]),
+            Entry::Command(server, _) => Entry::Command(server, self.commands[server.index()]),
         }
     }
 
@@ -235,15 +243,18 @@ impl AgencyState {
         match entry {
             Entry::Target(target) => self.target = target,
             Entry::Plan(shard, plan) => self.plans[shard] = plan,
-            Entry::Current(shard, current) => self.currents[shard] = current,
+            Entry::Current(shard, current) => {
+                (self.currents[shard], self.current_revisions[shard]) = (current, self.revision);
+            }
             Entry::Server(server, record) => self.servers[server.index()] = record,
             Entry::Health(server, health) => self.health[server.index()] = health,
             Entry::RebootId(server, id) => self.reboot_ids[server.index()] = id,
+            Entry::Command(server, number) => self.commands[server.index()] = number,
         }
     }
 
     pub(super) fn size(&self) -> u32 {
-        (32 + 96 * self.plans.len() + 24 * self.servers.len()) as u32
+        (32 + 96 * self.plans.len() + 32 * self.servers.len()) as u32
     }
 }
 

@@ -1,20 +1,19 @@
 //! The server process on a node. With a scheduler, the process runs only after the scheduler has launched it.
 
-use std::sync::Arc;
-
 use super::admin::Admin;
 use super::agency_cache::AgencyCache;
 use super::config::{Config, Role};
 use super::coordinator::Coordinator;
 use super::db_server::DbServer;
+use super::hosts::Hosts;
 use super::ids::ServerId;
 use super::message::{Message, Origin, Request, Response};
 use super::monitor::Event;
+use super::operator::{Operator, report_result};
 use super::scheduler::Scheduler;
 use super::storage::{Record, Storage};
 use super::supervision::Agent;
 use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, Ticket};
-use crate::placement::Server;
 use crate::process::{Boot, BootKind, Context, Process, RequestId};
 
 pub(super) type Ctx<'a> = Context<'a, Task>;
@@ -22,8 +21,7 @@ pub(super) type Ctx<'a> = Context<'a, Task>;
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterConfig {
     pub(super) config: Config,
-    /// The place of each node in `[topology]`.
-    pub(super) locations: Arc<[Server]>,
+    pub(super) hosts: Hosts,
     pub(super) client_timeout: SimDuration,
 }
 
@@ -32,6 +30,7 @@ pub(crate) struct Task {
     pub(super) cluster: ClusterConfig,
     pub(super) id: ServerId,
     pub(super) state: TaskState,
+    operator: Box<Operator>,
     release: u32,
     /// The bits from 44 count the incarnations of the node, and the bits from 24 its launches. The task uses
     /// the lower bits for numbers that must not repeat.
@@ -55,6 +54,7 @@ pub(crate) enum Timer {
     Heartbeat,
     Supervise,
     Resend,
+    ResendCommand,
     Poll,
     Retry(Origin),
 }
@@ -80,7 +80,8 @@ impl Process for Task {
             let storage = Storage::recover(config.shards, boot.take(JournalId::default()), log, ctx);
             state = storage.map_or(TaskState::Broken, |storage| TaskState::Stopped(Some(storage)));
         }
-        let mut task = Task { cluster: cluster.clone(), id, state, release: 0, reboot_id };
+        let operator = Box::new(Operator::new(config, id, reboot_id));
+        let mut task = Task { cluster: cluster.clone(), id, state, operator, release: 0, reboot_id };
         if config.scheduler().is_none_or(|scheduler| scheduler == id) {
             task.launch(0, ctx);
         } else {
@@ -93,7 +94,13 @@ impl Process for Task {
         let from = ServerId(from.0);
         match (&mut self.state, message) {
             (_, Message::LaunchTask { release }) => self.launch(release, ctx),
-            (_, Message::StopTask { release }) if self.release < release => self.stop(ctx),
+            (_, Message::StopTask { release }) if self.release < release => {
+                self.stop(ctx);
+            }
+            (_, Message::CommandResult { number, result }) => {
+                self.operator.on_command_result(number, result, ctx);
+            }
+            (_, Message::ToolResponse { id, result }) => self.operator.on_shard_result(id, result, ctx),
             (TaskState::Coordinator(coordinator), message) => coordinator.on_message(message, ctx),
             (TaskState::Agent(agent), message) => agent.on_message(from, message, ctx),
             (TaskState::DbServer(server), message) => server.on_message(from, message, ctx),
@@ -105,6 +112,7 @@ impl Process for Task {
     fn on_timer(&mut self, timer: Timer, ctx: &mut Ctx) {
         match (&mut self.state, timer) {
             (_, Timer::Heartbeat) => self.send_heartbeats(ctx),
+            (_, Timer::ResendCommand) => self.operator.on_resend_timer(ctx),
             (TaskState::Coordinator(coordinator), Timer::Retry(origin)) => coordinator.forward(origin, ctx),
             (TaskState::Agent(agent), Timer::Supervise) => agent.supervise(ctx),
             (TaskState::DbServer(server), Timer::Resend) => server.on_resend_timer(ctx),
@@ -122,14 +130,15 @@ impl Process for Task {
     }
 
     fn on_admin(&mut self, command: Admin, ctx: &mut Ctx) {
-        let config = self.cluster.config;
-        let message = Message::Operate { command };
-        match command {
-            // Swarm testing sends every command, whatever the settings.
-            _ if command.explain_missing_effect(&config).is_some() => {}
-            Admin::KillTask => self.stop(ctx),
-            Admin::Dump | Admin::Restore => self.deliver(ServerId(0), message, ctx),
-            _ => config.agent_ids().for_each(|agent| self.deliver(agent, message.clone(), ctx)),
+        ctx.observe(Event::Commanded { command });
+        // Swarm testing sends every command, whatever the settings.
+        if command.explain_missing_effect(&self.cluster.config).is_some() {
+            report_result(command, Err("the settings of the cluster do not allow the command"), ctx);
+        } else if command == Admin::KillTask {
+            let result = if self.stop(ctx) { Ok(()) } else { Err("no task runs on this node") };
+            report_result(command, result, ctx);
+        } else {
+            self.operator.submit(command, ctx);
         }
     }
 
@@ -142,10 +151,6 @@ impl Process for Task {
 }
 
 impl Task {
-    fn deliver(&mut self, to: ServerId, message: Message, ctx: &mut Ctx) {
-        if to == self.id { self.on_message(to.node(), message, ctx) } else { ctx.send(to.node(), message) }
-    }
-
     fn launch(&mut self, release: u32, ctx: &mut Ctx) {
         let TaskState::Stopped(storage) = &mut self.state else { return };
         (self.release, self.reboot_id) = (release, self.reboot_id + (1 << 24));
@@ -158,8 +163,8 @@ impl Task {
             (Role::Coordinator, _) => {
                 TaskState::Coordinator(Box::new(Coordinator::new(cache, &self.cluster)))
             }
-            (Role::Agent, _) => TaskState::Agent(Box::new(Agent::new(config))),
-            _ => TaskState::Scheduler(Box::new(Scheduler::start(cache, ctx))),
+            (Role::Agent, _) => TaskState::Agent(Box::new(Agent::new(&self.cluster))),
+            _ => TaskState::Scheduler(Box::new(Scheduler::start(cache, self.cluster.hosts.clone(), ctx))),
         };
         if config.schedulers > 0 && role != Role::Scheduler {
             ctx.observe(Event::Launched { role, release });
@@ -167,15 +172,17 @@ impl Task {
         self.send_heartbeats(ctx);
     }
 
-    fn stop(&mut self, ctx: &mut Ctx) {
+    /// Returns false if no task of the scheduler runs on this node.
+    fn stop(&mut self, ctx: &mut Ctx) -> bool {
         self.state = match &mut self.state {
             TaskState::DbServer(server) => {
                 server.shut_down(ctx);
                 TaskState::Stopped(Some(server.storage.clone()))
             }
             TaskState::Coordinator(_) | TaskState::Agent(_) => TaskState::Stopped(None),
-            TaskState::Stopped(_) | TaskState::Broken | TaskState::Scheduler(_) => return,
+            TaskState::Stopped(_) | TaskState::Broken | TaskState::Scheduler(_) => return false,
         };
+        true
     }
 
     fn send_heartbeats(&self, ctx: &mut Ctx) {
@@ -190,7 +197,9 @@ impl Task {
         }
         if let Some(scheduler) = config.scheduler().filter(|scheduler| *scheduler != self.id) {
             let is_running = !matches!(self.state, TaskState::Stopped(_));
-            ctx.send_now(scheduler.node(), Message::TaskStatus { is_running, release: self.release });
+            let stored_shards = self.storage().map_or(0, Storage::list_stored_shards);
+            let status = Message::TaskStatus { is_running, stored_shards, release: self.release };
+            ctx.send_now(scheduler.node(), status);
         }
         ctx.set_timer(Timer::Heartbeat, config.heartbeat_interval);
     }
