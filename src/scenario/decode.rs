@@ -303,7 +303,7 @@ impl<'p> Decoder<'p> {
             KeyKind::Contestants => SettingValue::Texts(self.decode_contestant_list(value)?),
             KeyKind::Choice(valid_names) => {
                 // TOML reads a word such as `3.12` as a number if it has no quotes.
-                let number = value.get_ref().as_float().map(|number| number.as_str());
+                let number = value.get_ref().as_float().map(toml::de::DeFloat::as_str);
                 if let Some(word) = number.filter(|word| valid_names.contains(word)) {
                     return Some(SettingValue::Text(word.to_owned()));
                 }
