@@ -530,3 +530,30 @@ fn extreme_settings_cause_no_violation() {
         assert!(outcome.violation().is_none(), "{settings}: {:?}", outcome.checks);
     }
 }
+
+#[test]
+fn stalled_backup_reports_its_remaining_scans() {
+    let measure = |faults: &str| {
+        let text = format!(
+            "nodes = 5\nduration = '15s'\nclients = {{ count = 1, keys = 100, think = '20ms' }}\n\
+             faults = [{faults}]\naerospike = {{ backup_at = '8s', restore_at = '12s' }}"
+        );
+        let outcome = run_valid(&parse(&text).unwrap(), 0);
+        ["backup_scans_left", "restore_writes_left", "backup_last_scan_ms", "restore_last_write_ms"]
+            .map(|name| counter(&outcome, name))
+    };
+    assert!(matches!(measure(""), [0, 0, 8_000..12_000, 12_000..15_000]));
+    assert!(matches!(measure("{ kind = 'crash', target = [0, 3], at = '2s' }"), [1..100, 1..100, _, 0]));
+}
+
+#[test]
+fn writes_stop_only_above_20_seconds_of_clock_skew() {
+    let count_stops = |ahead: &str| {
+        let text = format!(
+            "nodes = 3\nduration = '6s'\nclients = {{ count = 1, think = '20ms' }}\n\
+             faults = [{{ kind = 'step_clock', target = 0, ahead = '{ahead}', at = '1s' }}]"
+        );
+        counter(&run_valid(&parse(&text).unwrap(), 0), "clock_skew_stops")
+    };
+    assert_eq!(["19s", "21s"].map(count_stops), [0, 3]);
+}

@@ -3,7 +3,9 @@
 //! A backup scans one partition after another, so it shows no single point in time. A restore writes one record
 //! after another, and the history contains these writes.
 
+use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::rc::Rc;
 
 use super::client::{BACKUP, ClientCtx, Router};
 use super::config::Config;
@@ -17,7 +19,28 @@ use crate::workload::{Answer, WorkloadConfig};
 /// Attempt `n` to restore a record adds `n` times this number to the value, because the measures need unique values.
 const RESTORE_MARK: i64 = 1_000_000_000_000;
 
+/// The remaining work of the tool, which the run reads at its end.
+#[derive(Default)]
+pub(super) struct BackupProgress {
+    scans_left: u64,
+    writes_left: u64,
+    last_scan: SimTime,
+    last_write: SimTime,
+}
+
+impl BackupProgress {
+    pub(super) fn list_counters(&self) -> [(&'static str, u64); 4] {
+        [
+            ("backup_scans_left", self.scans_left),
+            ("backup_last_scan_ms", self.last_scan.as_ns() / 1_000_000),
+            ("restore_writes_left", self.writes_left),
+            ("restore_last_write_ms", self.last_write.as_ns() / 1_000_000),
+        ]
+    }
+}
+
 pub(super) struct BackupTool {
+    progress: Rc<RefCell<BackupProgress>>,
     /// The scans of the remaining partitions, followed by the writes of the scanned records.
     commands: VecDeque<Command>,
     is_pending: bool,
@@ -32,8 +55,15 @@ impl BackupTool {
     /// No workload has so many concurrent operations.
     pub(super) const LANE: u32 = (1 << 24) - 1;
 
-    pub(super) fn new(config: Config, layout: &Layout, workload: &WorkloadConfig) -> Self {
+    pub(super) fn new(
+        config: Config,
+        layout: &Layout,
+        workload: &WorkloadConfig,
+        progress: &Rc<RefCell<BackupProgress>>,
+    ) -> Self {
+        progress.borrow_mut().scans_left = layout.partitions.len() as u64;
         BackupTool {
+            progress: Rc::clone(progress),
             commands: layout.partitions.iter().copied().map(Command::Scan).collect(),
             is_pending: false,
             requests: 0,
@@ -69,14 +99,20 @@ impl BackupTool {
         match response {
             Response::Scanned(records) => {
                 self.is_pending = false;
+                let mut progress = self.progress.borrow_mut();
+                (progress.scans_left, progress.last_scan) = (progress.scans_left - 1, ctx.now());
+                progress.writes_left += self.restore_at.map_or(0, |_| records.len() as u64);
                 self.commands.extend(records.iter().map(|&(key, record)| Command::Restore {
                     key,
                     value: record.value,
                     generation: record.generation,
                 }));
             }
-            Response::Done(Answer::Written) => self.end_request(Kind::Ok, ctx),
-            Response::Done(_) => self.end_request(Kind::Fail, ctx),
+            Response::Done(answer) => {
+                self.end_request(if matches!(answer, Answer::Written) { Kind::Ok } else { Kind::Fail }, ctx);
+                let mut progress = self.progress.borrow_mut();
+                (progress.writes_left, progress.last_write) = (progress.writes_left - 1, ctx.now());
+            }
             _ => {
                 self.end_request(Kind::Info, ctx);
                 return ctx.set_timer(BACKUP, self.retry);

@@ -3,10 +3,11 @@
 //! The client asks every node for its partitions once in each `tend_interval`, so its map may be old. The
 //! client repeats reads and rejected writes until `clients.timeout`. It never repeats a write that is in doubt.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use super::backup::BackupTool;
+use super::backup::{BackupProgress, BackupTool};
 use super::config::{Bug, Config};
 use super::exchange::REGIME_STEP;
 use super::layout::{Layout, PartitionId};
@@ -42,12 +43,13 @@ impl AerospikeClient {
         layout: &Rc<Layout>,
         workload: &WorkloadConfig,
         rollbacks: &Rollbacks,
+        progress: &Rc<RefCell<BackupProgress>>,
     ) -> Vec<Self> {
         let create = |(number, client)| AerospikeClient {
             workload: client,
             router: Router::new(config, Rc::clone(layout)),
             backup: (number == 0 && config.backup_at.is_some())
-                .then(|| BackupTool::new(config, layout, workload)),
+                .then(|| BackupTool::new(config, layout, workload, progress)),
             rollbacks: rollbacks.clone(),
             clients: workload.clients.into(),
         };

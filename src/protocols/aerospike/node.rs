@@ -157,10 +157,14 @@ impl Process for Aerospike {
         let can_serve =
             !available.iter().any(|(_, node)| node.is_revived) && first.can_serve_all_partitions(available);
         let members = available.iter().map(|(id, _)| *id).filter(|_| can_serve).collect();
-        let mut quorums =
-            vec![Quorum { role: "nodes that can serve all partitions together", members, needed }];
+        let role = if can_serve { "nodes" } else { "nodes of a cluster without unavailable partitions" };
+        let mut quorums = vec![Quorum { role, members, needed }];
         if available.iter().any(|(_, node)| node.has_stopped_writes) {
-            quorums.push(Quorum { role: "nodes without clock skew", members: Vec::new(), needed });
+            quorums.push(Quorum {
+                role: "nodes of a cluster without clock skew",
+                members: Vec::new(),
+                needed,
+            });
         }
         Some(quorums)
     }

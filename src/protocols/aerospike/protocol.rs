@@ -101,6 +101,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     };
     let layout = Rc::new(Layout::new(config.nodes, config.replication_factor, racks, keys));
     let (planner, rollbacks) = (Rc::new(Planner::new(&layout)), Rollbacks::default());
+    let backup = Rc::default();
     let configure = |config| (config, Rc::clone(&layout), Rc::clone(&planner));
     let recovery = scenario.find_longest_time(|settings| {
         estimate_recovery_time(&read_config(settings), scenario.clients.timeout)
@@ -108,7 +109,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     });
     let mut outcome = Simulation::<Aerospike, _, _>::new(configure(config))
         .with_node_settings(scenario, |own| configure(read_config(own)))
-        .with_clients(AerospikeClient::all(config, &layout, &scenario.clients, &rollbacks))
+        .with_clients(AerospikeClient::all(config, &layout, &scenario.clients, &rollbacks, &backup))
         .with_monitor(AerospikeMonitor::new(config, Rc::clone(&layout), rollbacks.clone()))
         .with_admin_commands(|text| match text.trim() {
             "recluster" => Some(Admin::Recluster),
@@ -120,6 +121,9 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);
     exclude_rollbacks(scenario, rollbacks.count_recorded(), &mut outcome);
+    if config.backup_at.is_some() {
+        outcome.protocol_counters.extend(backup.take().list_counters());
+    }
     outcome
 }
 
