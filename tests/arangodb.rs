@@ -367,7 +367,8 @@ fn rolling_upgrade_fails_no_request() {
     // The hand-over takes one round of the supervision, unless it is prompt. Clients retry after 200 ms.
     for (name, outage_ms) in [("rolling-upgrade", 800..1_500), ("rolling-upgrade-prompt", 0..250)] {
         let run = &run_seeds(name, 1)[0];
-        assert_eq!(["servers_upgraded", "failovers"].map(|name| read_counter(run, name)), [8, 0]);
+        let counters = ["servers_upgraded", "servers_awaiting_upgrade", "failovers"];
+        assert_eq!(counters.map(|name| read_counter(run, name)), [8, 0, 0]);
         assert!(
             outage_ms.contains(&read_counter(run, "longest_shard_outage_ms")),
             "{:?}",

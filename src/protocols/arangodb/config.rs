@@ -8,7 +8,8 @@ use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Variation, ch
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::moments::{
-    CAMPAIGNING, COMMITTED, COMPACTED, DEPOSED, ELECTED, FIRST_COMMIT, STORED, TRUNCATED, VOTED,
+    CAMPAIGNING, COMMITTED, COMPACTED, DEPOSED, ELECTED, FIRST_COMMIT, SNAPSHOT_INSTALLED, STORED, TRUNCATED,
+    VOTED,
 };
 use crate::protocols::ms;
 use crate::protocols::planted_bugs::planted_bugs;
@@ -70,7 +71,8 @@ settings! {
         /// Number of old log entries that an agent keeps after a snapshot. An agent that lags further receives
         /// the snapshot.
         pub(crate) compaction_keep: u64 = 50000, KeyKind::count(0..=1_000_000_000, "entries");
-        /// If true, the command `restore` overwrites the collection with the last dump.
+        /// If true, the command `restore` overwrites the collection with the last dump. The consistency checks
+        /// then report the discarded writes. Random faults can also send the command.
         pub(super) allow_restore: bool = false;
         /// Defaults of all timers. With `3.12`, the timers are those of ArangoDB 3.12. With `classic`, a
         /// leader drops a follower after 3 s, and the Agency replaces a leader after 15 s. With `fast`, a
@@ -330,7 +332,7 @@ pub(super) const SHARD_SYNCED: Moment = Moment {
 /// The agents use Raft, so the list also contains moments of Raft, such as [`VOTED`].
 const MOMENTS: &[Moment] = concat_slices![
     &[TAKING_OVER, LEADER_REPLACED, FOLLOWER_DROPPED, SHARD_SYNCED, ELECTED, FIRST_COMMIT, COMMITTED],
-    &[DEPOSED, CAMPAIGNING, VOTED, STORED, TRUNCATED, COMPACTED],
+    &[DEPOSED, CAMPAIGNING, VOTED, STORED, TRUNCATED, COMPACTED, SNAPSHOT_INSTALLED],
 ];
 
 planted_bugs! {

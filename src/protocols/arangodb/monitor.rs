@@ -112,6 +112,7 @@ const COUNTERS: &[&str] = &[
     "servers_added",
     "servers_cleaned_out",
     "servers_upgraded",
+    "servers_awaiting_upgrade",
     "secondaries_replaced",
     "secondaries_missing",
     "shards_sharing_a_host",
@@ -259,6 +260,12 @@ impl ClusterMonitor {
             }
             "shards_sharing_a_host" => {
                 self.state.plans.iter().filter(|plan| self.shares_host(plan)).count() as u64
+            }
+            "servers_awaiting_upgrade" => {
+                // The scheduler has the last id, and does not upgrade itself.
+                let tasks = &self.state.servers[..(self.config.nodes() - self.config.schedulers) as usize];
+                let used = tasks.iter().filter(|server| server.mode != Mode::Spare);
+                used.filter(|server| server.release < self.state.target.release).count() as u64
             }
             "commands_unanswered" => {
                 self.commands.saturating_sub(counted("commands_accepted") + counted("commands_refused"))
