@@ -54,6 +54,8 @@ fn find_example_value(key: &str) -> Option<&'static str> {
     })
 }
 
+const TWO_RACKS: &str = "[topology]\nnodes = [\"eu-west-1/a/r1\", \"eu-west-1/b/r1\"]\n\n";
+
 impl Reference {
     fn create_example_value(&self, section: &str, key: &Key) -> String {
         // An example value of `faults.clog.to` takes precedence over the example values of `faults.to` and `to`.
@@ -137,7 +139,8 @@ impl Reference {
             }
             Topic::Message(_, kind) => fault("drop", format!("message = \"{kind}\"\n")),
             Topic::Command(_, command) => {
-                let lines = format!("command = \"{}\"\ntarget = \"leader\"\n", command.name);
+                let target = if command.name == "revive" { "all" } else { "leader" };
+                let lines = format!("command = \"{}\"\ntarget = \"{target}\"\n", command.name);
                 command.needs.to_owned() + &fault("admin", lines)
             }
             Topic::Moment(moment) => crash_when("itself", moment.name) + "for = \"1s\"\n",
@@ -148,8 +151,7 @@ impl Reference {
             // The names of roles depend on the protocol.
             Topic::Target(role, _) if role.starts_with("role:") => return None,
             Topic::Target(place, _) if place.contains(':') => {
-                let places = "[topology]\nnodes = [\"eu-west-1/a/r1\", \"eu-west-1/b/r1\"]\n\n";
-                places.to_owned() + &fault("crash", format!("target = \"{place}\"\n"))
+                TWO_RACKS.to_owned() + &fault("crash", format!("target = \"{place}\"\n"))
             }
             Topic::Target(word, _) => fault("crash", format!("target = \"{word}\"\n")),
             Topic::Distribution(_, syntax, _) => format!("[network]\nlatency = {syntax}\n"),
@@ -165,6 +167,7 @@ impl Reference {
             "" => line + "\n",
             _ if section == SECTION.name => self.create_example_of_first_fault_kind(key.name),
             _ if section.starts_with(TOPOLOGY.name) => self.create_topology_example(section, key.name),
+            _ if key.name == "racks_from_topology" => format!("{TWO_RACKS}{}\n{line}\n", entry.header()),
             _ if section == EXPECT.name => match key.name {
                 "sometimes" => format!("[[expect]]\n{line}\n"),
                 "verdict" => format!("[expect]\n{line}\n"),
