@@ -557,3 +557,11 @@ fn writes_stop_only_above_20_seconds_of_clock_skew() {
     };
     assert_eq!(["19s", "21s"].map(count_stops), [0, 3]);
 }
+
+/// In this seed, the clients choose a node that stays slow and cut off.
+#[test]
+fn liveness_is_not_checked_in_a_split_ap_cluster() {
+    let scenario = shipped::scenario("swarm/aerospike-ap", &[]);
+    assert!(!run_valid(&scenario, 0xf53fa).not_judged.is_empty());
+    assert!((0..12).any(|seed| run_valid(&scenario, seed).not_judged.is_empty()));
+}

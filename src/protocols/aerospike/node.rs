@@ -152,7 +152,17 @@ impl Process for Aerospike {
 
     /// In SC, clients need a majority of the roster for which the rules make every partition available.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
-        let (_, first) = available.first().filter(|(_, node)| node.config.is_consistent())?;
+        let (_, first) = available.first()?;
+        if !first.config.is_consistent() {
+            // In AP, each side of a split claims all partitions, so clients may choose a side that still has faults.
+            let all: NodeSet = available.iter().map(|(id, _)| *id).collect();
+            let hears_all = |(id, node): &(NodeId, &Self)| {
+                node.heartbeats.list_neighbours(*id).with(*id).contains_all(all)
+            };
+            let quorum =
+                Quorum { role: "nodes of a cluster without a split", members: Vec::new(), needed: 1 };
+            return (!available.iter().all(hears_all)).then(|| vec![quorum]);
+        }
         let needed = first.config.nodes as usize / 2 + 1;
         let can_serve =
             !available.iter().any(|(_, node)| node.is_revived) && first.can_serve_all_partitions(available);
