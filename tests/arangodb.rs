@@ -556,3 +556,11 @@ fn bad_settings_are_explained() {
         assert!(error.contains(message), "{text}: {error}");
     }
 }
+
+/// In this seed, a move removes a server and the next move adds it again. The server receives its new copy before the
+/// Plan that had removed it.
+#[test]
+fn delayed_plan_deletes_no_newer_copy() {
+    let outcome = registry::run(&shipped::scenario("swarm/arangodb", &[]), Seed(0xf7624), &mut ());
+    assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.checks);
+}

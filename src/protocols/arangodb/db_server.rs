@@ -210,7 +210,7 @@ impl DbServer {
         } else if !plan.servers.contains(id) {
             self.stop_following(shard, ctx);
             let is_needed = state.currents[shard].candidates.contains(id) || self.applier.is_some();
-            if !is_needed && self.storage.get(shard).is_some() {
+            if !is_needed && self.storage.get(shard).is_some_and(|data| data.plan_version < plan.version) {
                 self.storage.replace(&[(shard, None)], ctx);
             }
         } else if let Some(current) = state.find_established(shard) {

@@ -265,7 +265,9 @@ impl Leadership {
         let waited = SimDuration::ZERO;
         self.followers
             .insert(from, Follower { following_term, status, acknowledged: tick, sent: tick, waited });
-        let (buckets, data) = storage.get(shard).expect("a leader has its shard").find_differences(hashes);
+        let (buckets, mut data) =
+            storage.get(shard).expect("a leader has its shard").find_differences(hashes);
+        data.plan_version = self.plan.version;
         ctx.observe(Event::Counted("documents_resynchronised", data.documents.len() as u64));
         ctx.send(
             from.node(),

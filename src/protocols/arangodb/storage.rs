@@ -37,6 +37,8 @@ pub(crate) struct ShardData {
     pub(super) documents: Documents,
     /// The latest write of each origin, so that a retry has no second effect.
     pub(super) answers: BTreeMap<Origin, (RequestId, Answer)>,
+    /// The leader's version of the Plan when it sent this copy. An older Plan must not delete the copy.
+    pub(super) plan_version: u64,
 }
 
 #[derive(Clone, Hash, Debug)]
