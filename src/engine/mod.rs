@@ -2,7 +2,7 @@
 //!
 //! Two fast paths skip the code for faults. Sent messages take the fast path in `find_message_arrival_time`.
 //! Messages between nodes are delivered in `deliver_on_fast_path`. Requests and responses are always
-//! delivered on the slow path. `tests/message_fast_path.rs` compares the fast paths with the slow paths.
+//! delivered on the slow path. `tests/engine/message_fast_path.rs` compares the fast paths with the slow paths.
 //! Messages are sent on the slow path while links have faults, and in runs with a topology or with settings for
 //! single links.
 //!

@@ -1,0 +1,9 @@
+//! The checks of histories and of liveness.
+
+mod canaries;
+mod consistency_levels;
+mod during_run;
+mod liveness;
+mod liveness_check;
+mod stopped_clusters;
+mod timeouts;

@@ -1,0 +1,22 @@
+//! The commands of `atropos`, as users call them.
+
+#[path = "../folder/mod.rs"]
+mod folder;
+#[path = "../shipped/mod.rs"]
+mod shipped;
+
+mod compare;
+mod embedded_scenarios;
+mod guided;
+mod histories;
+mod histories_of_other_tools;
+mod levels;
+mod measures;
+mod reference;
+mod regressions;
+mod run;
+mod scenarios;
+mod shrink;
+mod sweep;
+mod sweep_files;
+mod terminal;
