@@ -36,7 +36,7 @@ pub(super) struct EngineState<P: Process> {
     pub(super) nodes: Vec<NodeState<P>>,
     pub(super) clients: Vec<ClientState>,
     /// True if sent messages can skip the code for faults.
-    can_send_on_fast_path: bool,
+    pub(super) can_send_on_fast_path: bool,
     /// True if no link is blocked or stalled. If true, messages to idle nodes are delivered on the fast path.
     pub(super) all_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
@@ -132,8 +132,15 @@ impl<P: Process> EngineState<P> {
 
     #[inline(always)]
     pub(super) fn schedule_event(&mut self, at: SimTime, event: Event<P>) {
+        self.schedule_event_with(at, || event);
+    }
+
+    /// Creates the event in its slot, which avoids a copy.
+    #[inline(always)]
+    pub(super) fn schedule_event_with(&mut self, at: SimTime, create: impl FnOnce() -> Event<P>) {
         let sequence = self.queue.take_sequence_number();
-        self.schedule_event_with_sequence_number(at, sequence, event);
+        let slot = self.events.insert_with(create);
+        self.queue.push(at, sequence, slot);
     }
 
     #[inline(always)]
@@ -220,6 +227,42 @@ impl<P: Process> EngineState<P> {
         debug_assert!(self.network.can_use_fast_path(), "each change of a link updates the fast path");
         let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
         self.network.find_fast_path_arrival_time(sent, &mut draws)
+    }
+
+    /// Has the same effect as sending `message` to one receiver after the other, but counts all messages at once.
+    #[inline]
+    pub(super) fn send_to_each_on_fast_path(
+        &mut self,
+        from: NodeId,
+        receivers: &[NodeId],
+        message: &P::Message,
+        observer: &mut impl Observer<P>,
+    ) {
+        debug_assert!(self.can_send_on_fast_path);
+        let (now, size, count) = (self.now, message.size(), receivers.len() as u64);
+        let first = self.nodes[from.index()].send_counter.assign_message_indices(now, count as u32);
+        increase_counter(&mut self.counters.messages_sent, count);
+        increase_counter(&mut self.counters.bytes_sent, count * u64::from(size));
+        if size == DEFAULT_PAYLOAD_SIZE {
+            increase_counter(&mut self.undeclared_bytes, count * count_hashed_bytes(message));
+        }
+        for (nth, &to) in (first..).zip(receivers) {
+            self.check_receiver(from, to);
+            let link = LinkId::new(from, to);
+            let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
+            let create = || Event::Message { from, to, message: message.clone() };
+            match self.network.find_fast_path_arrival_time(SentMessage { link, now, size, nth }, &mut draws) {
+                Some(at) => self.schedule_event_with(at, create),
+                None => self.send_on_slow_path(SentMessage { link, now, size, nth }, create(), observer),
+            }
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn check_receiver(&self, from: NodeId, to: NodeId) {
+        if to.index() >= self.nodes.len() {
+            report_unknown_receiver(from, to);
+        }
     }
 
     #[inline(never)]
@@ -363,6 +406,11 @@ impl<P: Process> EngineState<P> {
         });
         self.counters.syncs_slowed += slowed;
     }
+}
+
+#[cold]
+fn report_unknown_receiver(from: NodeId, to: NodeId) -> ! {
+    panic!("{from} sends a message to {to}, which is not a node");
 }
 
 /// The function has no type parameters, so the compiler generates its code once, not for each protocol.

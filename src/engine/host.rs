@@ -35,13 +35,13 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
     #[inline(always)]
     pub(super) fn send_message_immediately(&mut self, to: NodeId, message: P::Message) {
         let (core, from) = (&mut *self.core, self.node);
-        assert!(to.index() < core.nodes.len(), "{from} sends a message to {to}, which is not a node");
+        core.check_receiver(from, to);
         let nth = core.nodes[from.index()].send_counter.assign_message_index(core.now);
         let size = core.measure_payload_size(&message);
         let sent = SentMessage { link: LinkId::new(from, to), now: core.now, size, nth };
         // Each match arm creates the event in place, because a copy of a large message is expensive.
         match core.find_message_arrival_time(sent) {
-            Some(at) => core.schedule_event(at, Event::Message { from, to, message }),
+            Some(at) => core.schedule_event_with(at, move || Event::Message { from, to, message }),
             None => core.send_on_slow_path(sent, Event::Message { from, to, message }, self.observer),
         }
     }
@@ -56,7 +56,7 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         let sent = SentMessage { link: LinkId::new(from, client), now: core.now, size, nth };
         let observer = &mut *self.observer;
         match core.find_message_arrival_time(sent) {
-            Some(at) => core.schedule_event(at, Event::Response { from, client, id, response }),
+            Some(at) => core.schedule_event_with(at, move || Event::Response { from, client, id, response }),
             None => core.send_on_slow_path(sent, Event::Response { from, client, id, response }, observer),
         }
     }
@@ -99,6 +99,15 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
             self.delay_output_until_sync(DelayedOutput::Message { to, message });
         } else {
             self.send_message_immediately(to, message);
+        }
+    }
+
+    fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
+        if self.core.can_send_on_fast_path && !(when == SendTiming::Durable && self.has_write_barrier()) {
+            return self.core.send_to_each_on_fast_path(self.node, receivers, message, self.observer);
+        }
+        for to in receivers {
+            self.send_message(*to, message.clone(), when);
         }
     }
 
@@ -192,7 +201,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
         let size = core.measure_payload_size(&request);
         let sent = SentMessage { link: LinkId::new(client, to), now: core.now, size, nth };
         match core.find_message_arrival_time(sent) {
-            Some(at) => core.schedule_event(at, Event::Request { client, to, id, request }),
+            Some(at) => core.schedule_event_with(at, move || Event::Request { client, to, id, request }),
             None => core.send_on_slow_path(sent, Event::Request { client, to, id, request }, self.observer),
         }
     }

@@ -180,8 +180,14 @@ impl SentMessageCounter {
     /// Counts a message, and returns the number of earlier messages with the same send time.
     #[inline(always)]
     pub(super) fn assign_message_index(&mut self, now: SimTime) -> u32 {
+        self.assign_message_indices(now, 1)
+    }
+
+    /// Returns the first of `count` consecutive indices.
+    #[inline(always)]
+    pub(super) fn assign_message_indices(&mut self, now: SimTime, count: u32) -> u32 {
         let before = if self.at == now { self.sent } else { 0 };
-        *self = SentMessageCounter { at: now, sent: before + 1 };
+        *self = SentMessageCounter { at: now, sent: before + count };
         before
     }
 }

@@ -403,10 +403,16 @@ impl<T> Slab<T> {
 
     #[inline(always)]
     pub(super) fn insert(&mut self, value: T) -> u32 {
+        self.insert_with(|| value)
+    }
+
+    /// The value is created in its slot. A value that exists while a panic is possible needs a copy on the stack.
+    #[inline(always)]
+    pub(super) fn insert_with(&mut self, create: impl FnOnce() -> T) -> u32 {
         let slot = self.free.pop().unwrap_or_else(|| self.add_slot());
         // `forget` avoids a destructor call, which would force the compiler to copy the new value.
         // `forget` leaks no memory, because the slot was empty.
-        std::mem::forget(self.values[slot as usize].replace(value));
+        std::mem::forget(self.values[slot as usize].replace(create()));
         slot
     }
 
@@ -436,10 +442,16 @@ impl<T> Slab<T> {
 
     #[inline(always)]
     pub(super) fn take(&mut self, slot: u32) -> T {
-        let Some(value) = self.values[slot as usize].take() else {
+        self.take_expected(slot, |_| true)
+    }
+
+    /// If `is_expected` tests for a variant of an enum, the compiler copies only the fields of that variant.
+    #[inline(always)]
+    pub(super) fn take_expected(&mut self, slot: u32, is_expected: impl FnOnce(&T) -> bool) -> T {
+        self.free.push(slot);
+        let Some(value) = self.values[slot as usize].take_if(|value| is_expected(value)) else {
             panic!("the slot {slot} was taken twice");
         };
-        self.free.push(slot);
         value
     }
 }

@@ -292,7 +292,9 @@ impl<P: Process, C: Client<P>> World<P, C> {
         increase_counter(&mut self.core.counters.events, 1);
         increase_counter(&mut self.core.counters.messages_delivered, 1);
         observer.on_happening(entry.time, &Happening::Message { from, to, message });
-        let Event::Message { message, .. } = self.core.events.take(entry.slot) else { return false };
+        let event =
+            self.core.events.take_expected(entry.slot, |event| matches!(event, Event::Message { .. }));
+        let Event::Message { message, .. } = event else { return false };
         if let Some(process) = &mut self.processes[to.index()] {
             let mut host = NodeOutputHandler { core: &mut self.core, observer, node: to };
             process.on_message(from, message, &mut host);

@@ -20,6 +20,12 @@ pub trait ProcessHost<P: Process> {
     fn id(&self) -> NodeId;
     /// Sends `message` to the node `to`.
     fn send_message(&mut self, to: NodeId, message: P::Message, when: SendTiming);
+    /// Sends `message` to each node of `receivers`. For many nodes, this is faster than a call for each node.
+    fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
+        for to in receivers {
+            self.send_message(*to, message.clone(), when);
+        }
+    }
     /// Sends a response when the records of all earlier `persist` calls are durable.
     fn reply(&mut self, client: ClientId, id: RequestId, response: P::Response);
     /// Appends `record` to `journal`. If `barrier` is set, later messages wait until the record is durable.

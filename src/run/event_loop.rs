@@ -115,14 +115,10 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     [end, hard_end]: [SimTime; 2],
 ) -> Option<RunEnd> {
     while let Some(next) = world.next_due_time().filter(|time| *time <= end) {
-        let (events, pending) = (world.counters().events, world.pending());
-        let progress = RunProgress { next, events, pending, operations: observer.recorder.invoked };
-        let limit = limits.find_reached_limit(progress, || world.find_next_receiver()).or_else(|| {
-            let measure = || world.count_bytes_in_transit();
-            limits.find_reached_message_limit(world.now(), world.count_sent_bytes(), measure)
-        });
-        if limit.is_some() {
-            return limit.map(RunEnd::Limit);
+        if limits.is_check_due(world.counters().events, world.pending(), world.count_sent_bytes())
+            && let Some(limit) = find_reached_limit(world, limits, next, observer.recorder.invoked)
+        {
+            return Some(RunEnd::Limit(limit));
         }
         observer.event += 1;
         if !world.step_until(hard_end, observer) && end == hard_end {
@@ -149,6 +145,22 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
         }
     }
     None
+}
+
+/// `next` is the time of the next event.
+#[cold]
+fn find_reached_limit<P: Process, C: Client<P>>(
+    world: &World<P, C>,
+    limits: &mut RunLimitChecker,
+    next: SimTime,
+    operations: u64,
+) -> Option<String> {
+    let progress =
+        RunProgress { next, events: world.counters().events, pending: world.pending(), operations };
+    limits.find_reached_limit(progress, || world.find_next_receiver()).or_else(|| {
+        let measure = || world.count_bytes_in_transit();
+        limits.find_reached_message_limit(world.now(), world.count_sent_bytes(), measure)
+    })
 }
 
 pub(super) struct RunObserver<'w, M> {

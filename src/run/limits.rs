@@ -33,6 +33,12 @@ impl RunLimitChecker {
         RunLimitChecker { limits, max_pending, next_check: 0, instant, next_measurement: 0 }
     }
 
+    /// If the result is false, neither `find_reached_limit` nor `find_reached_message_limit` has work to do.
+    #[inline]
+    pub(super) fn is_check_due(&self, events: u64, pending: usize, sent_bytes: u64) -> bool {
+        pending as u64 > self.max_pending || events >= self.next_check || sent_bytes >= self.next_measurement
+    }
+
     /// `measure` returns the total size of all messages in transit, and the size and sender of the largest.
     #[inline]
     pub(super) fn find_reached_message_limit(

@@ -18,5 +18,6 @@ mod overlapping_faults;
 mod protocol_mistakes;
 mod random_fault_timing;
 mod roles_and_inner_processes;
+mod send_to_each;
 mod slow_node_queue;
 mod topology;
