@@ -15,8 +15,6 @@
 //! Any two such clusters share a node, so their regimes are ordered. A node that may have lost data evades: it
 //! counts as missing until migrations have restored all replicas.
 
-use std::rc::Rc;
-
 use super::config::{Bug, Config};
 use super::layout::Layout;
 use super::message::ClusterKey;
@@ -50,37 +48,6 @@ impl Version {
     /// The version of a node without data.
     pub(super) fn dropped(self) -> Self {
         Version { promised: self.promised, ..Version::default() }
-    }
-}
-
-/// The versions of all partitions, run-length encoded. In a large cluster, a node has no data of most partitions.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct VersionRuns(Rc<[(usize, Version)]>);
-
-impl VersionRuns {
-    /// Each run stores the index after its last partition.
-    pub(super) fn new(versions: &[Version]) -> Self {
-        let mut end = 0;
-        let encode = |run: &[Version]| {
-            end += run.len();
-            (end, run[0])
-        };
-        VersionRuns(versions.chunk_by(Version::eq).map(encode).collect())
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.0.last().map_or(0, |(end, _)| *end)
-    }
-
-    pub(super) fn get(&self, index: usize) -> Version {
-        self.0[self.0.partition_point(|(end, _)| *end <= index)].1
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Version> {
-        let mut start = 0;
-        self.0.iter().flat_map(move |(end, version)| {
-            std::iter::repeat_n(version, end - std::mem::replace(&mut start, *end))
-        })
     }
 }
 

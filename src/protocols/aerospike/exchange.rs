@@ -9,7 +9,7 @@
 
 use std::rc::Rc;
 
-use super::balance::{Content, VersionRuns};
+use super::balance::Content;
 use super::message::{Broadcast, Cluster, ClusterKey, ExchangeMessage, Fabric, Report};
 use super::moments;
 use super::monitor::Event;
@@ -85,7 +85,7 @@ impl Aerospike {
         ctx.report_moment(&moments::CLUSTER_CHANGED, cluster.principal());
         ctx.observe(Event::ClusterChanged { cluster: cluster.key, members: cluster.members });
         let mut reports = vec![None; self.config.nodes as usize];
-        let (regime, versions) = (self.storage.regime(), VersionRuns::new(self.storage.versions()));
+        let (regime, versions) = (self.storage.regime(), self.storage.versions().encode());
         reports[self.id.index()] =
             Some(Broadcast::new(Report { previous: self.cluster.key, regime, versions }));
         let (missing_reports, ready) = (cluster.members.without(self.id), NodeSet::EMPTY);

@@ -5,8 +5,10 @@ use super::message::{Broadcast, Cluster, Message, Pulse, Serial};
 use super::node::Ctx;
 use super::node_set::NodeSet;
 use crate::base::{NodeId, SimDuration, SimTime};
+use crate::process::SendTiming;
 
 pub(super) struct Heartbeats {
+    other_nodes: Vec<NodeId>,
     /// The latest heartbeat of each node, and the tick of its arrival.
     latest: Vec<(Broadcast<Pulse>, u64)>,
     /// The heartbeats since the last tick. In a large cluster, a batch avoids a cache miss for each heartbeat.
@@ -22,6 +24,7 @@ impl Heartbeats {
         let pulse = Pulse { cluster, adjacent: cluster.members, ..Pulse::default() };
         let latest = vec![(Broadcast::new(pulse), 0); config.nodes as usize];
         Heartbeats {
+            other_nodes: NodeSet::all(config.nodes).without(id).iter().collect(),
             latest,
             received: Vec::new(),
             adjacent: cluster.members.with(id),
@@ -40,9 +43,7 @@ impl Heartbeats {
         let pulse =
             Broadcast::new(Pulse { serial, cluster, adjacent: self.adjacent, hybrid_clock, clock_lag });
         self.latest[id.index()] = (pulse.clone(), serial.1);
-        for node in (0..config.nodes).map(NodeId).filter(|node| *node != id) {
-            ctx.send_now(node, Message::Pulse(pulse.clone()));
-        }
+        ctx.send_to_each(&self.other_nodes, &Message::Pulse(pulse), SendTiming::Now);
     }
 
     #[inline]
@@ -52,15 +53,18 @@ impl Heartbeats {
 
     /// Applies the heartbeats that have arrived during `tick`. Only the handler of a tick reads heartbeats.
     pub(super) fn apply_pulses(&mut self, tick: u64, merges_clock: bool) {
+        let (mut adjacent, mut hybrid_clock) = (self.adjacent, self.hybrid_clock);
         for (from, pulse) in self.received.drain(..) {
-            if merges_clock {
-                self.hybrid_clock = self.hybrid_clock.max(pulse.hybrid_clock);
-            }
+            hybrid_clock = hybrid_clock.max(pulse.hybrid_clock);
             let latest = &mut self.latest[from.index()];
             if pulse.serial > latest.0.serial {
                 *latest = (pulse, tick);
-                self.adjacent = self.adjacent.with(from);
+                adjacent = adjacent.with(from);
             }
+        }
+        self.adjacent = adjacent;
+        if merges_clock {
+            self.hybrid_clock = hybrid_clock;
         }
     }
 

@@ -4,7 +4,6 @@
 //! than `partition_balance.c`, so it would not predict the masters of a real cluster. It also balances all replicas
 //! over regions, zones and racks. Aerospike has one level of racks, and moves only the first replica of each rack.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::node_set::NodeSet;
@@ -81,8 +80,11 @@ impl Layout {
         let prefixes: Vec<u64> = roster.iter().map(hash_node).collect();
         let order = |partition: &PartitionId| {
             let suffix = hash_fnv(&u32::from(partition.0).to_le_bytes());
-            let mut order: Vec<NodeId> = roster.iter().collect();
-            order.sort_by_cached_key(|node| Reverse((finish_hash(prefixes[node.index()], suffix), *node)));
+            // The node id breaks ties. One number sorts faster than a pair.
+            let score = |(node, prefix): (u128, &u64)| u128::from(finish_hash(*prefix, suffix)) << 64 | node;
+            let mut scores: Vec<u128> = (0..).zip(&prefixes).map(score).collect();
+            scores.sort_unstable();
+            let mut order: Vec<NodeId> = scores.iter().rev().map(|score| NodeId(*score as u32)).collect();
             layout.spread_over_racks(&mut order);
             order
         };

@@ -5,10 +5,10 @@ use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::rc::Rc;
 
-use super::balance::VersionRuns;
 use super::layout::PartitionId;
 use super::node_set::NodeSet;
 use super::record::Record;
+use super::versions::VersionRuns;
 use crate::base::{ClientId, Digest, NodeId, SimDuration, SimTime};
 use crate::process::{Payload, RequestId};
 use crate::workload::{Answer, Operation};
@@ -109,7 +109,7 @@ pub(super) type Records = Rc<[(u32, Record)]>;
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Message {
     Pulse(Broadcast<Pulse>),
-    Fabric(Box<Fabric>),
+    Fabric(Rc<Fabric>),
 }
 
 impl Hash for Message {
@@ -144,7 +144,7 @@ pub(super) enum Fabric {
 
 impl From<Fabric> for Message {
     fn from(message: Fabric) -> Self {
-        Message::Fabric(Box::new(message))
+        Message::Fabric(Rc::new(message))
     }
 }
 

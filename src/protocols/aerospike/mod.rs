@@ -32,6 +32,7 @@ mod roles;
 mod rollback;
 mod storage;
 mod transaction;
+mod versions;
 
 pub use config::{AerospikeBugs, BUGS, Bug};
 pub use layout::{Movement, PARTITIONS, measure_movement};

@@ -106,7 +106,7 @@ impl Process for Aerospike {
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut Ctx) {
         match message {
             Message::Pulse(pulse) => self.heartbeats.on_pulse(from, pulse),
-            Message::Fabric(message) => self.on_fabric_message(from, *message, ctx),
+            Message::Fabric(message) => self.on_fabric_message(from, message, ctx),
         }
     }
 
@@ -238,8 +238,8 @@ impl Aerospike {
     }
 
     #[inline(never)]
-    fn on_fabric_message(&mut self, from: NodeId, message: Fabric, ctx: &mut Ctx) {
-        match message {
+    fn on_fabric_message(&mut self, from: NodeId, message: Rc<Fabric>, ctx: &mut Ctx) {
+        match Rc::unwrap_or_clone(message) {
             Fabric::Clustering(message) => {
                 self.clustering.on_message(from, message, &mut self.heartbeats, ctx);
                 self.follow_cluster_change(ctx);

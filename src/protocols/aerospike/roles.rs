@@ -144,9 +144,10 @@ impl Role {
 
 #[cfg(test)]
 mod tests {
-    use super::super::balance::{Version, VersionRuns};
+    use super::super::balance::Version;
     use super::super::layout::Racks;
     use super::super::message::ClusterKey;
+    use super::super::versions::Versions;
     use super::*;
     use crate::base::keys::Settings;
 
@@ -156,8 +157,10 @@ mod tests {
         let layout = Layout::new(3, 2, Racks::modulo(3, 1), Some(1));
         let planner = Planner::new(&layout);
         let plan = |is_evading| {
-            let versions = VersionRuns::new(&[Version { is_evading, ..Version::default() }]);
-            let report = Broadcast::new(Report { previous: ClusterKey(1), regime: 2, versions });
+            let mut versions = Versions::new(1);
+            versions.set(0, Version { is_evading, ..Version::default() });
+            let report =
+                Broadcast::new(Report { previous: ClusterKey(1), regime: 2, versions: versions.encode() });
             planner.plan(&config, &layout, &vec![Some(report); 3])
         };
         let [first, second, dead] = [false, false, true].map(plan);

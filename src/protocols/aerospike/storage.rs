@@ -4,12 +4,13 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::balance::{Content, Version, VersionRuns};
+use super::balance::{Content, Version};
 use super::config::{Bug, Config};
 use super::layout::{Layout, PartitionId};
 use super::monitor::Event;
 use super::node::Ctx;
 use super::record::Record;
+use super::versions::{VersionRuns, Versions};
 use crate::base::JournalId;
 use crate::process::{Boot, BootKind, Payload};
 
@@ -30,7 +31,7 @@ pub(super) struct Storage {
     config: Config,
     layout: Rc<Layout>,
     regime: u32,
-    versions: Vec<Version>,
+    versions: Versions,
     records: BTreeMap<(usize, u32), Record>,
     unflushed: BTreeSet<u32>,
     appends_until_compaction: usize,
@@ -43,7 +44,7 @@ impl Storage {
         mut boot: Boot<DiskRecord>,
         ctx: &mut Ctx,
     ) -> Self {
-        let (versions, records) = (vec![Version::default(); layout.partitions.len()], BTreeMap::new());
+        let (versions, records) = (Versions::new(layout.partitions.len()), BTreeMap::new());
         let mut storage = Storage {
             config,
             layout,
@@ -64,19 +65,19 @@ impl Storage {
         if may_have_lost_data {
             ctx.observe(Event::Untrusted);
         } else if !config.is_consistent() && !is_empty {
-            let partitions = storage.layout.partitions.iter().zip(&storage.versions);
+            let partitions = storage.layout.partitions.iter().zip(storage.versions.iter());
             let with_data = partitions.filter(|(_, version)| version.content != Content::Nothing);
             ctx.observe(Event::Recovered {
                 partitions: with_data.map(|(partition, _)| *partition).collect(),
             });
         }
-        for version in &mut storage.versions {
+        storage.versions.change_all(|version| {
             version.is_master = false;
             version.is_evading |= evades;
             if evades || !config.is_consistent() {
                 version.content = version.content.min(Content::Subset);
             }
-        }
+        });
         storage.compact(ctx);
         storage
     }
@@ -100,7 +101,7 @@ impl Storage {
             let keys: Vec<u32> = self.list_records(index).map(|(key, _)| key).collect();
             keys.into_iter().for_each(|key| _ = self.records.remove(&(index, key)));
         }
-        self.versions[index] = version;
+        self.versions.set(index, version);
     }
 
     fn drops_records(&self, index: usize, version: Version) -> bool {
@@ -116,7 +117,7 @@ impl Storage {
         self.regime
     }
 
-    pub(super) fn versions(&self) -> &[Version] {
+    pub(super) fn versions(&self) -> &Versions {
         &self.versions
     }
 
@@ -141,7 +142,7 @@ impl Storage {
             (index, self.versions[index])
         };
         let unchanged: Vec<_> = unavailable.iter().map(old).collect();
-        self.versions.iter_mut().for_each(|version| version.promised = regime);
+        self.versions.change_all(|version| version.promised = regime);
         self.update_versions(regime, unchanged, ctx);
     }
 
@@ -152,7 +153,7 @@ impl Storage {
             self.observe_drop(index, version, ctx);
             self.apply_version(index, version);
         }
-        self.append(DiskRecord::AllVersions { regime, versions: VersionRuns::new(&self.versions) }, ctx);
+        self.append(DiskRecord::AllVersions { regime, versions: self.versions.encode() }, ctx);
     }
 
     fn observe_drop(&self, index: usize, version: Version, ctx: &mut Ctx) {
@@ -212,8 +213,7 @@ impl Storage {
     }
 
     fn compact(&mut self, ctx: &mut Ctx) {
-        let mut all =
-            vec![DiskRecord::AllVersions { regime: self.regime, versions: VersionRuns::new(&self.versions) }];
+        let mut all = vec![DiskRecord::AllVersions { regime: self.regime, versions: self.versions.encode() }];
         all.extend(self.records.iter().map(|(&(_, key), &record)| DiskRecord::Record { key, record }));
         self.appends_until_compaction = MIN_COMPACTION_APPENDS + all.len();
         ctx.compact(all);

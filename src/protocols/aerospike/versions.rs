@@ -1,0 +1,111 @@
+//! Stores the versions of all partitions. In a large cluster, a node has no data of most partitions, and all these
+//! partitions have the same version.
+
+use std::ops::Index;
+use std::rc::Rc;
+
+use super::balance::Version;
+
+/// The versions of a node, indexed like `Layout::partitions`.
+pub(super) struct Versions {
+    /// The position of each partition's version in `values`.
+    positions: Vec<u16>,
+    /// Partitions share the first version until `set` gives them another one.
+    values: Vec<Version>,
+}
+
+impl Versions {
+    pub(super) fn new(partitions: usize) -> Self {
+        Versions { positions: vec![0; partitions], values: vec![Version::default()] }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.positions.len()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Version> {
+        self.positions.iter().map(|position| &self.values[usize::from(*position)])
+    }
+
+    pub(super) fn set(&mut self, index: usize, version: Version) {
+        match usize::from(self.positions[index]) {
+            0 if version == self.values[0] => {}
+            0 => {
+                self.positions[index] = self.values.len() as u16;
+                self.values.push(version);
+            }
+            position => self.values[position] = version,
+        }
+    }
+
+    pub(super) fn change_all(&mut self, change: impl Fn(&mut Version)) {
+        self.values.iter_mut().for_each(change);
+    }
+
+    pub(super) fn encode(&self) -> VersionRuns {
+        let (mut runs, mut end): (Vec<(usize, Version)>, usize) = (Vec::new(), 0);
+        for shared in self.positions.chunk_by(u16::eq) {
+            let version = self[end];
+            end += shared.len();
+            match runs.last_mut() {
+                Some(last) if last.1 == version => last.0 = end,
+                _ => runs.push((end, version)),
+            }
+        }
+        VersionRuns(runs.into())
+    }
+}
+
+impl Index<usize> for Versions {
+    type Output = Version;
+    fn index(&self, index: usize) -> &Version {
+        &self.values[usize::from(self.positions[index])]
+    }
+}
+
+/// The versions of all partitions, run-length encoded. Each run stores the index after its last partition.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct VersionRuns(Rc<[(usize, Version)]>);
+
+impl VersionRuns {
+    pub(super) fn len(&self) -> usize {
+        self.0.last().map_or(0, |(end, _)| *end)
+    }
+
+    pub(super) fn get(&self, index: usize) -> Version {
+        self.0[self.0.partition_point(|(end, _)| *end <= index)].1
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Version> {
+        let mut start = 0;
+        self.0.iter().flat_map(move |(end, version)| {
+            std::iter::repeat_n(version, end - std::mem::replace(&mut start, *end))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::mix_bits;
+
+    #[test]
+    fn versions_and_their_runs_match_a_plain_list() {
+        for seed in 0..50 {
+            let (mut versions, mut plain) = (Versions::new(12), [Version::default(); 12]);
+            for word in (0..30).map(|step| mix_bits(seed * 30 + step)) {
+                let (index, number) = ((word % 14) as usize, (word >> 63) as u32);
+                if let Some(old) = plain.get_mut(index) {
+                    old.regime = number;
+                    versions.set(index, *old);
+                } else {
+                    plain.iter_mut().for_each(|version| version.promised = number);
+                    versions.change_all(|version| version.promised = number);
+                }
+                let runs = versions.encode();
+                assert!(versions.iter().eq(&plain) && runs.iter().eq(&plain), "seed {seed}");
+                assert_eq!(runs.0.len(), plain.chunk_by(Version::eq).count(), "seed {seed}");
+            }
+        }
+    }
+}
