@@ -27,6 +27,7 @@ use super::accesses::{KeyAccesses, NONE};
 use super::explanation::EXAMPLES;
 use super::graph::{CausalOrder, Edge, EdgeReason, OrderingEdges, find_cycle_path, list_causal_edges};
 use super::{Level, LevelResult};
+use crate::base::HashTable;
 use crate::check::Verdict;
 
 #[derive(Clone, Debug, Default)]
@@ -205,12 +206,18 @@ struct ConstraintBuilder<'a> {
     clocks: Vec<VectorClock>,
     /// For each session and key, counts the accesses of the session up to the last read of the key.
     read_at: Vec<u32>,
-    accessed_at: Vec<u32>,
+    written_at: Vec<u32>,
     /// For each version, contains the writer's vector clock at the time of the write.
     snapshots: Vec<Vec<u32>>,
     remaining_reads: Vec<u32>,
     /// For each session and key, lists the reads (for `WritesFollowReads`) or the writes (for other levels).
     by_pair: Vec<Vec<(u32, u32)>>,
+    /// For each read in `by_pair`, counts the accesses of its session that the writers of the versions read so far
+    /// had seen. Every session already orders the versions of these accesses before a version of a later read.
+    ordered_counts: Vec<Vec<u32>>,
+    /// Counts the accesses of another session that already constrain the reads (true) or the writes (false) of a
+    /// session and key. The entries are `(pair, is_read, other session)`.
+    handled_counts: HashTable<(usize, bool, u32), u32>,
     constraints: OrderConstraints,
 }
 
@@ -239,10 +246,12 @@ impl<'a> ConstraintBuilder<'a> {
             level,
             clocks: vec![VectorClock::default(); accesses.sessions.len()],
             read_at: vec![0; pairs],
-            accessed_at: vec![0; pairs],
+            written_at: vec![0; pairs],
             snapshots: vec![Vec::new(); accesses.versions.len()],
             remaining_reads,
             by_pair,
+            ordered_counts: vec![Vec::new(); pairs],
+            handled_counts: HashTable::new(),
             constraints: OrderConstraints::default(),
         }
     }
@@ -262,6 +271,10 @@ impl<'a> ConstraintBuilder<'a> {
             self.add_constraints_for_visible_versions(number, visible);
             self.clocks[session].add_visible_accesses(visible, position + 1);
             self.read_at[pair] = position + 1;
+            if self.level == Level::WritesFollowReads {
+                let counts = &mut self.ordered_counts[pair];
+                counts.push(counts.last().max(snapshot.get(session)).copied().unwrap_or(0));
+            }
             self.remaining_reads[version] -= 1;
             if self.remaining_reads[version] > 0 {
                 self.snapshots[version] = snapshot;
@@ -277,8 +290,8 @@ impl<'a> ConstraintBuilder<'a> {
                 seen[session] = position + u32::from(self.level == Level::CausalConvergent);
                 self.snapshots[version] = seen;
             }
+            self.written_at[pair] = position + 1;
         }
-        self.accessed_at[pair] = position + 1;
         if self.accesses.sessions[session].last() == Some(&number) {
             self.clocks[session] = VectorClock::default();
         }
@@ -287,8 +300,12 @@ impl<'a> ConstraintBuilder<'a> {
     /// Skips versions that the session already saw when it last accessed the key, because their constraints exist.
     fn add_constraints_for_visible_versions(&mut self, number: u32, (first, counts): (u32, &[u32])) {
         let (access, pair) = (self.accesses[number], self.order.pair[number as usize] as usize);
-        let ignores_writes = access.is_read && self.level != Level::CausalConvergent;
-        let since = if ignores_writes { self.read_at[pair] } else { self.accessed_at[pair] };
+        // The constraints of a read hold only for its session, so they cannot replace those of a write.
+        let since = match self.level {
+            Level::CausalConvergent => self.read_at[pair].max(self.written_at[pair]),
+            _ if access.is_read => self.read_at[pair],
+            _ => self.written_at[pair],
+        };
         let clock = &self.clocks[access.session as usize];
         if clock.latest_growth <= since {
             return;
@@ -300,17 +317,30 @@ impl<'a> ConstraintBuilder<'a> {
             if grown_at <= since || count().is_some_and(|&count| seen <= count) || is_own {
                 continue;
             }
-            let Some(&pair) = self.order.pair_numbers.get(&(session, access.key)) else { continue };
-            let accesses = &self.by_pair[pair as usize];
-            let count = accesses.partition_point(|&(position, _)| position < seen);
-            let Some(&(_, earlier)) = accesses[..count].last() else { continue };
+            let Some(&other) = self.order.pair_numbers.get(&(session, access.key)) else { continue };
+            let accesses = &self.by_pair[other as usize];
+            let end = accesses.partition_point(|&(position, _)| position < seen);
+            let Some(mut start) = end.checked_sub(1) else { continue };
+            // All sessions order the writes of a session alike, so the last write stands for the earlier ones.
+            // Sessions may disagree about the versions that a session has read, so each of these needs a constraint.
+            if self.level == Level::WritesFollowReads {
+                let ordered = self.ordered_counts[other as usize][start].max(count().copied().unwrap_or(0));
+                if accesses[..start].last().is_some_and(|&(position, _)| position >= ordered) {
+                    let handled =
+                        self.handled_counts.get_or_insert_with((pair, access.is_read, session), || 0);
+                    let skipped = ordered.max(mem::replace(handled, seen));
+                    start = accesses[..start].partition_point(|&(position, _)| position < skipped);
+                }
+            }
             let reason = match self.level {
                 Level::MonotonicWrites => EdgeReason::ReadAfterLaterWrite(session),
                 Level::WritesFollowReads if access.is_read => EdgeReason::ReadAfterDependentWrite(session),
                 Level::WritesFollowReads => EdgeReason::WriteAfterDependentWrite(session),
                 _ => EdgeReason::CausalPast(session),
             };
-            self.constraints.add_edge(self.accesses, earlier, access.version, number, reason);
+            for same_version in accesses[start..end].chunk_by(|one, next| one.1 == next.1) {
+                self.constraints.add_edge(self.accesses, same_version[0].1, access.version, number, reason);
+            }
         }
     }
 }

@@ -95,6 +95,22 @@ enum VersionOrderRule {
 }
 
 impl SmallRegisterHistory {
+    fn parse(text: &str) -> Self {
+        let mut session = 0;
+        let parse_word = |word: &str| match *word.as_bytes() {
+            [number, b':'] => {
+                session = usize::from(number - b'0');
+                None
+            }
+            [kind, key, version] => {
+                let (key, version) = (usize::from(key - b'x'), usize::from(version - b'0'));
+                Some(GeneratedAccess { session, is_read: kind == b'r', key, version })
+            }
+            _ => None,
+        };
+        SmallRegisterHistory(text.split(' ').filter_map(parse_word).collect())
+    }
+
     fn format_history(&self) -> String {
         let word = |access: &GeneratedAccess| {
             let (kind, key) = (if access.is_read { 'r' } else { 'w' }, ["x", "y"][access.key]);
@@ -281,22 +297,55 @@ fn verdicts_ignore_the_timing_of_sessions() {
         list_violated_levels(&small.format_history())
             == list_violated_levels(&SmallRegisterHistory(reordered).format_history())
     }
-    QuickCheck::new()
-        .tests(5_000)
-        .quickcheck(verdict_ignores_timing as fn(SmallRegisterHistory, usize) -> bool);
+    run_quickcheck_property(5_000, verdict_ignores_timing as fn(SmallRegisterHistory, usize) -> bool);
 }
 
 #[test]
 fn session_checks_match_the_definitions() {
-    QuickCheck::new()
-        .tests(2_000)
-        .quickcheck(session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool);
+    run_quickcheck_property(2_000, session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool);
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn session_checks_match_definitions_on_many_histories() {
-    QuickCheck::new()
-        .tests(200_000)
-        .quickcheck(session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool);
+    run_quickcheck_property(200_000, session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool);
+}
+
+/// Small random histories contain such chains about once in several millions.
+const CHAINS_OF_READS: [&str; 3] = [
+    // Session 3 depends on x2, although session 2 has read another version after x2.
+    "0: wx1 wx2 | 1: wx3 | 2: rx2 rx3 wy1 | 3: ry1 rx1",
+    // The write of x3 follows both versions that session 2 has read.
+    "0: wx1 | 1: wx2 | 2: rx1 rx2 wy1 | 3: ry1 wx3 | 0: rx3 rx1",
+    // The write of x3 follows x1, although session 3 reads x in between.
+    "0: wx1 | 1: wx2 | 2: rx1 wy1 | 3: ry1 rx2 wx3 | 0: rx3 rx1",
+];
+
+#[test]
+fn writes_follow_all_earlier_reads() {
+    for text in CHAINS_OF_READS {
+        let report = check_all_levels(&parse_history(text));
+        assert_eq!(report.level_result(Level::WritesFollowReads).verdict, Verdict::Invalid, "{text}");
+    }
+}
+
+/// Adds random reads to the chains, and changes the versions of some reads.
+#[test]
+fn variants_of_chains_match_the_definitions() {
+    let mut g = Gen::from_size_and_seed(100, 1);
+    let mut below = |limit: usize| (u32::arbitrary(&mut g) >> 8) as usize % limit;
+    for text in CHAINS_OF_READS.iter().cycle().take(1_500) {
+        let mut accesses = SmallRegisterHistory::parse(text).0;
+        for _ in 0..=below(3) {
+            let write = accesses.iter().filter(|access| !access.is_read).nth(below(4)).unwrap();
+            let read = GeneratedAccess { session: below(MAX_SESSIONS), is_read: true, ..*write };
+            let at = below(accesses.len());
+            match accesses[at].is_read && below(2) == 0 {
+                true => accesses[at] = GeneratedAccess { session: accesses[at].session, ..read },
+                false => accesses.insert(at, read),
+            }
+        }
+        let history = SmallRegisterHistory(accesses);
+        assert!(session_verdicts_match_definitions(history.clone()), "{}", history.format_history());
+    }
 }
