@@ -207,10 +207,10 @@ impl<P: Process> EngineState<P> {
     /// Returns the size that the payload declares. If the payload declares no size, the engine also measures
     /// its content.
     #[inline(always)]
-    pub(super) fn measure_payload_size(&mut self, payload: &impl Payload) -> u32 {
+    pub(super) fn measure_payload_size(&mut self, payload: &impl Payload, copies: u64) -> u32 {
         let size = payload.size();
         if size == DEFAULT_PAYLOAD_SIZE {
-            increase_counter(&mut self.undeclared_bytes, count_hashed_bytes(payload));
+            increase_counter(&mut self.undeclared_bytes, copies * count_hashed_bytes(payload));
         }
         size
     }
@@ -239,13 +239,11 @@ impl<P: Process> EngineState<P> {
         observer: &mut impl Observer<P>,
     ) {
         debug_assert!(self.can_send_on_fast_path);
-        let (now, size, count) = (self.now, message.size(), receivers.len() as u64);
+        let (now, count) = (self.now, receivers.len() as u64);
+        let size = self.measure_payload_size(message, count);
         let first = self.nodes[from.index()].send_counter.assign_message_indices(now, count as u32);
         increase_counter(&mut self.counters.messages_sent, count);
         increase_counter(&mut self.counters.bytes_sent, count * u64::from(size));
-        if size == DEFAULT_PAYLOAD_SIZE {
-            increase_counter(&mut self.undeclared_bytes, count * count_hashed_bytes(message));
-        }
         for (nth, &to) in (first..).zip(receivers) {
             self.check_receiver(from, to);
             let link = LinkId::new(from, to);

@@ -37,7 +37,7 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         let (core, from) = (&mut *self.core, self.node);
         core.check_receiver(from, to);
         let nth = core.nodes[from.index()].send_counter.assign_message_index(core.now);
-        let size = core.measure_payload_size(&message);
+        let size = core.measure_payload_size(&message, 1);
         let sent = SentMessage { link: LinkId::new(from, to), now: core.now, size, nth };
         // Each match arm creates the event in place, because a copy of a large message is expensive.
         match core.find_message_arrival_time(sent) {
@@ -52,7 +52,7 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         let is_client = client.index() < core.clients.len();
         assert!(is_client, "{from} sends a response to {client}, which is not a client");
         let nth = core.nodes[from.index()].send_counter.assign_message_index(core.now);
-        let size = core.measure_payload_size(&response);
+        let size = core.measure_payload_size(&response, 1);
         let sent = SentMessage { link: LinkId::new(from, client), now: core.now, size, nth };
         let observer = &mut *self.observer;
         match core.find_message_arrival_time(sent) {
@@ -198,7 +198,7 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
         let (core, client) = (&mut *self.core, self.client);
         assert!(to.index() < core.nodes.len(), "{client} sends a request to {to}, which is not a node");
         let nth = core.clients[client.index()].send_counter.assign_message_index(core.now);
-        let size = core.measure_payload_size(&request);
+        let size = core.measure_payload_size(&request, 1);
         let sent = SentMessage { link: LinkId::new(client, to), now: core.now, size, nth };
         match core.find_message_arrival_time(sent) {
             Some(at) => core.schedule_event_with(at, move || Event::Request { client, to, id, request }),

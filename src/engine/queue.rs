@@ -406,7 +406,7 @@ impl<T> Slab<T> {
         self.insert_with(|| value)
     }
 
-    /// The value is created in its slot. A value that exists while a panic is possible needs a copy on the stack.
+    /// Creates the value in its slot. `insert` first copies its argument to the stack, because `add_slot` may panic.
     #[inline(always)]
     pub(super) fn insert_with(&mut self, create: impl FnOnce() -> T) -> u32 {
         let slot = self.free.pop().unwrap_or_else(|| self.add_slot());
@@ -445,12 +445,13 @@ impl<T> Slab<T> {
         self.take_expected(slot, |_| true)
     }
 
-    /// If `is_expected` tests for a variant of an enum, the compiler copies only the fields of that variant.
+    /// Panics unless `is_expected` accepts the value. If it tests for a variant of an enum, the compiler copies
+    /// only the fields of that variant.
     #[inline(always)]
     pub(super) fn take_expected(&mut self, slot: u32, is_expected: impl FnOnce(&T) -> bool) -> T {
         self.free.push(slot);
         let Some(value) = self.values[slot as usize].take_if(|value| is_expected(value)) else {
-            panic!("the slot {slot} was taken twice");
+            panic!("the slot {slot} is empty, or has an unexpected value");
         };
         value
     }

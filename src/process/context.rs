@@ -20,7 +20,8 @@ pub trait ProcessHost<P: Process> {
     fn id(&self) -> NodeId;
     /// Sends `message` to the node `to`.
     fn send_message(&mut self, to: NodeId, message: P::Message, when: SendTiming);
-    /// Sends `message` to each node of `receivers`. For many nodes, this is faster than a call for each node.
+    /// Sends `message` to each node of `receivers`. The effect is that of a `send_message` call for each
+    /// node, but the engine needs less time while no link has a fault.
     fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
         for to in receivers {
             self.send_message(*to, message.clone(), when);

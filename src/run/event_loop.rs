@@ -116,7 +116,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
 ) -> Option<RunEnd> {
     while let Some(next) = world.next_due_time().filter(|time| *time <= end) {
         if limits.is_check_due(world.counters().events, world.pending(), world.count_sent_bytes())
-            && let Some(limit) = find_reached_limit(world, limits, next, observer.recorder.invoked)
+            && let Some(limit) = check_limits(world, limits, next, observer.recorder.invoked)
         {
             return Some(RunEnd::Limit(limit));
         }
@@ -147,9 +147,9 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     None
 }
 
-/// `next` is the time of the next event.
+/// Describes the limit that the run has reached. `next` is the time of the next event.
 #[cold]
-fn find_reached_limit<P: Process, C: Client<P>>(
+fn check_limits<P: Process, C: Client<P>>(
     world: &World<P, C>,
     limits: &mut RunLimitChecker,
     next: SimTime,

@@ -36,7 +36,17 @@ impl RunLimitChecker {
     /// If the result is false, neither `find_reached_limit` nor `find_reached_message_limit` has work to do.
     #[inline]
     pub(super) fn is_check_due(&self, events: u64, pending: usize, sent_bytes: u64) -> bool {
-        pending as u64 > self.max_pending || events >= self.next_check || sent_bytes >= self.next_measurement
+        self.are_counts_due(events, pending) || self.is_measurement_due(sent_bytes)
+    }
+
+    #[inline]
+    fn are_counts_due(&self, events: u64, pending: usize) -> bool {
+        pending as u64 > self.max_pending || events >= self.next_check
+    }
+
+    #[inline]
+    fn is_measurement_due(&self, sent_bytes: u64) -> bool {
+        sent_bytes >= self.next_measurement
     }
 
     /// `measure` returns the total size of all messages in transit, and the size and sender of the largest.
@@ -47,7 +57,7 @@ impl RunLimitChecker {
         sent_bytes: u64,
         measure: impl FnOnce() -> (u64, Option<(u64, Address)>),
     ) -> Option<String> {
-        if sent_bytes < self.next_measurement {
+        if !self.is_measurement_due(sent_bytes) {
             return None;
         }
         let Limits { message_bytes, transit_bytes, .. } = self.limits;
@@ -68,7 +78,7 @@ impl RunLimitChecker {
         at: RunProgress,
         find_receiver: impl FnOnce() -> Option<Address>,
     ) -> Option<String> {
-        let is_due = at.pending as u64 > self.max_pending || at.events >= self.next_check;
+        let is_due = self.are_counts_due(at.events, at.pending);
         if is_due { self.check_all_limits(at, find_receiver()) } else { None }
     }
 

@@ -15,7 +15,6 @@ mod node_settings;
 mod nodes_and_disks;
 mod open_loop;
 mod overlapping_faults;
-mod protocol_mistakes;
 mod random_fault_timing;
 mod roles_and_inner_processes;
 mod send_to_each;

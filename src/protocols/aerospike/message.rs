@@ -109,6 +109,7 @@ pub(super) type Records = Rc<[(u32, Record)]>;
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Message {
     Pulse(Broadcast<Pulse>),
+    /// With a `Box`, `clone` would be too large to inline, which slows down heartbeats.
     Fabric(Rc<Fabric>),
 }
 

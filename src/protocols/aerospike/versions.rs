@@ -95,6 +95,7 @@ mod tests {
             let (mut versions, mut plain) = (Versions::new(12), [Version::default(); 12]);
             for word in (0..30).map(|step| mix_bits(seed * 30 + step)) {
                 let (index, number) = ((word % 14) as usize, (word >> 63) as u32);
+                // An index beyond the list stands for a change of all versions.
                 if let Some(old) = plain.get_mut(index) {
                     old.regime = number;
                     versions.set(index, *old);

@@ -1,4 +1,5 @@
 //! Mistakes in a protocol end with a clear result, not with an endless run or an unclear panic.
+//! The test of the memory limit measures the whole process, so these tests are a program of their own.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
