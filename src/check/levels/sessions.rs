@@ -135,7 +135,7 @@ impl SessionGuaranteeChecker<'_> {
 
     fn check_session_guarantee(&self, level: Level) -> Option<LevelResult> {
         let SessionGuaranteeChecker { accesses, order, own, .. } = self;
-        let OrderConstraints { edges, stale_initial_reads } = match level {
+        let OrderConstraints { edges, mut stale_initial_reads } = match level {
             Level::ReadYourWrites => own.read_your_writes.clone(),
             Level::MonotonicReads => own.monotonic_reads.clone(),
             _ => {
@@ -151,7 +151,10 @@ impl SessionGuaranteeChecker<'_> {
         let shared = OrderingEdges::new(shared, &order.rank);
         let mut by_session = vec![Vec::new(); accesses.sessions.len()];
         own_edges.into_iter().for_each(|edge| by_session[accesses[edge.proof].session as usize].push(edge));
-        let edges = find_violating_edges(level, &shared, &by_session);
+        let mut edges = find_violating_edges(level, &shared, &by_session);
+        // A read can contradict many reads of another session. One of them is enough for an example.
+        edges.dedup_by_key(|edge| (edge.proof, edge.reason));
+        stale_initial_reads.dedup_by_key(|edge| (edge.proof, edge.reason));
         let contradictions = OrderConstraints { edges, stale_initial_reads };
         let cyclic_reads = if level == Level::WritesFollowReads { &order.cyclic_reads[..] } else { &[] };
         Some(accesses.explain_violations(level, &contradictions, cyclic_reads, &|edge| {
@@ -206,17 +209,18 @@ struct ConstraintBuilder<'a> {
     clocks: Vec<VectorClock>,
     /// For each session and key, counts the accesses of the session up to the last read of the key.
     read_at: Vec<u32>,
+    /// Like `read_at`, for the last write of the key.
     written_at: Vec<u32>,
     /// For each version, contains the writer's vector clock at the time of the write.
     snapshots: Vec<Vec<u32>>,
     remaining_reads: Vec<u32>,
     /// For each session and key, lists the reads (for `WritesFollowReads`) or the writes (for other levels).
     by_pair: Vec<Vec<(u32, u32)>>,
-    /// For each read in `by_pair`, counts the accesses of its session that the writers of the versions read so far
-    /// had seen. Every session already orders the versions of these accesses before a version of a later read.
+    /// For each read in `by_pair`, contains a position in its session. In all sessions, each version read before
+    /// that position precedes another version that the session has read up to this read.
     ordered_counts: Vec<Vec<u32>>,
-    /// Counts the accesses of another session that already constrain the reads (true) or the writes (false) of a
-    /// session and key. The entries are `(pair, is_read, other session)`.
+    /// For `(pair, is_read, other session)`, counts the accesses of the other session from which the reads or the
+    /// writes of the pair already have constraints.
     handled_counts: HashTable<(usize, bool, u32), u32>,
     constraints: OrderConstraints,
 }
@@ -297,7 +301,7 @@ impl<'a> ConstraintBuilder<'a> {
         }
     }
 
-    /// Skips versions that the session already saw when it last accessed the key, because their constraints exist.
+    /// Skips versions that already constrain an earlier access of the session to the key.
     fn add_constraints_for_visible_versions(&mut self, number: u32, (first, counts): (u32, &[u32])) {
         let (access, pair) = (self.accesses[number], self.order.pair[number as usize] as usize);
         // The constraints of a read hold only for its session, so they cannot replace those of a write.
@@ -322,8 +326,9 @@ impl<'a> ConstraintBuilder<'a> {
             let end = accesses.partition_point(|&(position, _)| position < seen);
             let Some(mut start) = end.checked_sub(1) else { continue };
             // All sessions order the writes of a session alike, so the last write stands for the earlier ones.
-            // Sessions may disagree about the versions that a session has read, so each of these needs a constraint.
+            // The last read does not stand for the earlier reads, because sessions may order their versions otherwise.
             if self.level == Level::WritesFollowReads {
+                // Other constraints imply those of the reads before `ordered`. Usually only the last read remains.
                 let ordered = self.ordered_counts[other as usize][start].max(count().copied().unwrap_or(0));
                 if accesses[..start].last().is_some_and(|&(position, _)| position >= ordered) {
                     let handled =

@@ -106,7 +106,8 @@ impl SmallRegisterHistory {
                 let (key, version) = (usize::from(key - b'x'), usize::from(version - b'0'));
                 Some(GeneratedAccess { session, is_read: kind == b'r', key, version })
             }
-            _ => None,
+            [b'|'] => None,
+            _ => panic!("unknown word `{word}`"),
         };
         SmallRegisterHistory(text.split(' ').filter_map(parse_word).collect())
     }
@@ -311,14 +312,18 @@ fn session_checks_match_definitions_on_many_histories() {
     run_quickcheck_property(200_000, session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool);
 }
 
-/// Small random histories contain such chains about once in several millions.
-const CHAINS_OF_READS: [&str; 3] = [
+/// Small random histories contain such chains about once in several million.
+const CHAINS_OF_READS: [&str; 5] = [
     // Session 3 depends on x2, although session 2 has read another version after x2.
     "0: wx1 wx2 | 1: wx3 | 2: rx2 rx3 wy1 | 3: ry1 rx1",
     // The write of x3 follows both versions that session 2 has read.
     "0: wx1 | 1: wx2 | 2: rx1 rx2 wy1 | 3: ry1 wx3 | 0: rx3 rx1",
     // The write of x3 follows x1, although session 3 reads x in between.
     "0: wx1 | 1: wx2 | 2: rx1 wy1 | 3: ry1 rx2 wx3 | 0: rx3 rx1",
+    // The writer of x3 has seen session 1 only until just before its read of x2.
+    "0: wx1 wx2 | 1: wy1 rx2 rx3 wy2 | 2: ry1 wx3 | 3: ry2 rx1",
+    // Session 3 depends first on the reads before y1, and then on those before y2.
+    "0: wx1 wx2 | 1: wx3 | 2: rx1 rx1 wy1 rx2 rx3 wy2 | 3: ry1 rx1 ry2 rx1",
 ];
 
 #[test]
@@ -326,6 +331,16 @@ fn writes_follow_all_earlier_reads() {
     for text in CHAINS_OF_READS {
         let report = check_all_levels(&parse_history(text));
         assert_eq!(report.level_result(Level::WritesFollowReads).verdict, Verdict::Invalid, "{text}");
+    }
+}
+
+#[test]
+fn read_that_contradicts_many_reads_has_one_example() {
+    for last in ["rxnil", "rx1"] {
+        let text = format!("0: wx1 wx2 wx3 wx4 | 1: rx2 rx3 rx4 wy1 | 2: ry1 {last}");
+        let report = check_all_levels(&parse_history(&text));
+        let result = report.level_result(Level::WritesFollowReads);
+        assert_eq!((result.violations, result.examples.len()), (1, 1), "{text}");
     }
 }
 
