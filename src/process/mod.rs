@@ -28,7 +28,7 @@ pub(crate) use decisions::RandomDraws;
 pub use quorum::Quorum;
 pub(crate) use quorum::{MAX_NAMED, format_node_list};
 pub use roles::{Call, Either, FirstRoleClient, RoleConfig, TwoRoles};
-pub(crate) use roles::{rename_nodes_in_text, renumber_nodes_in_text};
+pub(crate) use roles::{describe_in_cluster, rename_nodes_in_text, renumber_nodes_in_text};
 pub use scope::{OutputWrapper, ResponseDestination};
 
 use crate::base::{ClientId, NodeId, SimTime};

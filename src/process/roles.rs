@@ -432,9 +432,14 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
     fn waits_for(&self) -> Option<String> {
         match &self.process {
             Either::First(node) => node.waits_for(),
-            Either::Second(node) => Some(renumber_nodes_in_text(&node.waits_for()?, self.nodes.counts[0])),
+            Either::Second(node) => describe_in_cluster(self.nodes.counts[0], || node.waits_for()),
         }
     }
+}
+
+/// `describe` numbers the nodes of a role from 0. The result has the ids of the cluster, which start at `first`.
+pub(crate) fn describe_in_cluster(first: u32, describe: impl FnOnce() -> Option<String>) -> Option<String> {
+    Some(renumber_nodes_in_text(&describe()?, first))
 }
 
 /// Replaces the node numbers of a role with cluster-wide ids. `first` is the id of the role's first node.

@@ -3,27 +3,27 @@
 use std::cell::OnceCell;
 use std::fmt;
 
+use super::cause::Cause;
 use super::outcome::{CheckResult, LINEARIZABILITY};
 use super::trace::Watcher;
-use crate::base::{NodeId, SimTime};
+use crate::base::SimTime;
 use crate::check::{
     Budget, CheckInput, ConsistencyPromise, Durability, Level, LevelResult, LevelViolation,
     LinearizableWritesCheck, PerObjectCheck, Progress, Report, ReportedOperation, SelectedModel,
     SequentialConsistencyCheck, Specification, Verdict, WeakLevelChecker,
 };
-use crate::engine::World;
-use crate::history::{History, Value};
-use crate::process::Process;
+use crate::history::History;
 
 pub(super) struct HistoryChecker<'a> {
     pub(super) history: &'a History,
     pub(super) case: &'a CheckInput,
     pub(super) model: &'a SelectedModel,
     pub(super) watcher: &'a mut dyn Watcher,
+    pub(super) causes: &'a mut Vec<Cause>,
 }
 
 /// The verdict, its explanation, and the index of the event that violates the consistency level.
-type LevelVerdict = (Verdict, Option<String>, Option<usize>);
+pub(super) type LevelVerdict = (Verdict, Option<String>, Option<usize>);
 
 impl HistoryChecker<'_> {
     /// If a violation of linearizability ended the run, `stopped` contains the operation and its time.
@@ -60,6 +60,9 @@ impl HistoryChecker<'_> {
         }
         let checks = results.into_iter().map(|(name, (verdict, detail, event))| {
             let at = event.and_then(|event| self.history.events[event].time);
+            if verdict == Verdict::Invalid {
+                self.causes.push(Cause::new(name, name));
+            }
             CheckResult { name, verdict, detail, at }
         });
         (report, checks.collect())
@@ -124,50 +127,6 @@ fn check_durability(case: &CheckInput, model: &Specification) -> LevelVerdict {
 
 fn find_violating_event(example: Option<&LevelViolation>, case: &CheckInput) -> Option<usize> {
     case.operations()[*example?.operations.last()?].returned
-}
-
-/// Returns `None` if all nodes are available, because the cluster can then elect a leader.
-pub(super) fn explain_missing_leader<P: Process, C>(world: &World<P, C>, quorum: usize) -> Option<String> {
-    let is_incomplete = world.leader().is_none() && world.check_availability_of_all_nodes().is_err();
-    let why = world.check_availability_of_quorums(quorum).err().filter(|_| is_incomplete)?;
-    Some(format!("there is no leader, and no node can become leader: {why}"))
-}
-
-/// `why` explains why replicas with different data do not violate convergence.
-pub(super) fn compare_replicas(
-    replicas: &[(NodeId, Vec<Value>)],
-    stores_key: impl Fn(NodeId, u32) -> bool,
-    why: Option<String>,
-) -> LevelVerdict {
-    let unknown = |why: &str| (Verdict::Unknown, Some(why.to_owned()), None);
-    let (_, first) = match replicas {
-        [] => return unknown("there are no replicas to compare"),
-        [_] => return unknown("there is only one replica, so there is nothing to compare"),
-        [first, ..] => first,
-    };
-    let stores_key = &stores_key;
-    let list_values = |key: usize| {
-        let storing = replicas.iter().filter(move |(node, _)| stores_key(*node, key as u32));
-        storing.map(move |(node, values)| (node, &values[key]))
-    };
-    if !first.is_empty() && (0..first.len()).all(|key| list_values(key).count() < 2) {
-        return unknown("no key has two replicas, so there is nothing to compare");
-    }
-    let differs = |key: &usize| list_values(*key).zip(list_values(*key).skip(1)).any(|(a, b)| a.1 != b.1);
-    let keys: Vec<usize> = (0..first.len()).filter(differs).collect();
-    let [key, rest @ ..] = &keys[..] else { return (Verdict::Valid, None, None) };
-    let mut holders: Vec<(&Value, String)> = Vec::new();
-    for (node, value) in list_values(*key) {
-        match holders.iter_mut().find(|(other, _)| *other == value) {
-            Some((_, text)) => *text += &format!(", {node}"),
-            None => holders.push((value, format!("{value} on {node}"))),
-        }
-    }
-    let holders: Vec<String> = holders.into_iter().map(|(_, text)| text).collect();
-    let and = if rest.is_empty() { String::new() } else { format!(" (and {} more keys differ)", rest.len()) };
-    let difference = format!("replicas differ in key {key}: {}{and}", holders.join("; "));
-    let Some(why) = why else { return (Verdict::Invalid, Some(difference), None) };
-    unknown(&format!("{difference}; {why}"))
 }
 
 /// A search of 400 million steps takes a few minutes on one core.

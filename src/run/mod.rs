@@ -4,12 +4,18 @@
 //! * [`Watcher`] receives the trace of a run, and can stop the run.
 //! * [`unfold`] replaces swarm testing in a scenario with the random faults and settings of one seed.
 
+mod cause;
 mod consistency;
+mod convergence;
 mod details;
 mod event_loop;
 mod fault_occurrences;
+mod invariants;
 mod limits;
 mod liveness;
+mod losses;
+mod observer;
+mod outages;
 mod outcome;
 mod panics;
 mod protocol;
@@ -18,9 +24,12 @@ mod states;
 mod swarm;
 mod trace;
 
+pub use cause::Cause;
 #[doc(hidden)]
 pub use details::{MessageDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
+pub use losses::LossAccount;
+pub use outages::{OutageAccount, OutagePeriod, OutageSummary};
 pub use outcome::{
     CHECKS, CheckResult, LIMITS, LINEARIZABILITY, LIVENESS, MeasurementResult, Measures, NOT_JUDGED, Outcome,
     PANIC, ReadStaleness, WriteLosses,

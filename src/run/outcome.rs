@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{FaultOccurrence, NodeFault, ReachedState};
+use super::{Cause, FaultOccurrence, LossAccount, NodeFault, OutageAccount, ReachedState};
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
 use crate::check::{CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict};
@@ -22,6 +22,8 @@ pub struct Outcome {
     pub checks: Vec<CheckResult>,
     /// The checks that were not possible in the run, for example because no quorum was available.
     pub not_judged: Vec<CheckResult>,
+    /// Each check that found a violation has one cause.
+    pub causes: Vec<Cause>,
     pub digest: Digest,
     pub counters: Counters,
     /// Counts the terms, ballots or epochs that had a leader.
@@ -42,6 +44,10 @@ pub struct Outcome {
     pub history: History,
     pub report: Report,
     pub measures: Measures,
+    /// `None` if neither the protocol nor the history shows which writes survived.
+    pub losses: Option<LossAccount>,
+    /// `None` if clients requested no operation.
+    pub outages: Option<OutageAccount>,
     /// The list is empty unless [`Scenario::records_states`] is true.
     pub states: Vec<ReachedState>,
     /// The log is empty unless [`Scenario::records_injections`] is true.
@@ -60,6 +66,12 @@ impl Outcome {
 
     pub fn violation(&self) -> Option<&CheckResult> {
         self.checks.iter().find(|check| check.verdict == Verdict::Invalid)
+    }
+
+    /// Returns the cause of [`Self::violation`].
+    pub fn cause(&self) -> Option<&Cause> {
+        let violation = self.violation()?;
+        self.causes.iter().find(|cause| cause.check == violation.name)
     }
 }
 

@@ -9,6 +9,9 @@ thread_local! {
     static PANIC_MESSAGE: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
+/// The message of a panic.
+pub(super) type CaughtPanic = String;
+
 /// Returns the message of a panic in `run`, which is not printed.
 pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     install_panic_hook();

@@ -2,10 +2,13 @@
 
 use std::fmt;
 
-use super::consistency::{HistoryChecker, compare_replicas, expect_valid_history, explain_missing_leader};
-use super::event_loop::{RunEnd, RunObserver, execute_run};
+use super::consistency::{HistoryChecker, expect_valid_history};
+use super::convergence::{compare_replicas, explain_missing_leader};
+use super::event_loop::{RunEnd, execute_run};
+use super::invariants::check_invariants;
 use super::liveness::{ClusterState, LivenessChecker, explain_short_client_timeout, has_scheduled_faults};
-use super::outcome::{CheckResult, LIMITS, Measures, Outcome, PANIC};
+use super::observer::RunObserver;
+use super::outcome::{CheckResult, LIMITS, Measures, Outcome};
 use super::panics::catch_panic_in_sweep;
 use super::trace::Watcher;
 use crate::base::keys::Settings;
@@ -165,7 +168,9 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             };
         }
         let not_judged = final_checks.extract_if(.., |check| !check.was_check_possible()).collect();
-        let checker = HistoryChecker { history: &history, case: &case, model: &model, watcher };
+        let mut causes = Vec::new();
+        let checker =
+            HistoryChecker { history: &history, case: &case, model: &model, watcher, causes: &mut causes };
         let stopped = impossible.zip(Some(ended));
         let (report, history_checks) = checker.check_levels(&scenario.promises, &convergence, stopped);
         let measures = if is_complete {
@@ -174,7 +179,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             let why = limit.clone().unwrap_or_else(|| format!("by a violation, at {ended}"));
             Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
         };
-        let invariants = check_invariants(&monitor, panic, ended);
+        let invariants = check_invariants(scenario, &monitor, panic, ended, &mut causes);
         let mut checks = sort_checks(scenario, [invariants, history_checks, final_checks]);
         let cut = |why| CheckResult { name: LIMITS, verdict: Verdict::Unknown, detail: Some(why), at: None };
         checks.extend(limit.map(cut));
@@ -186,6 +191,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             verdict: combine_verdicts(&checks),
             checks,
             not_judged,
+            causes,
             digest: world.digest(),
             counters: *world.counters(),
             leader_terms: monitor.leader_terms(),
@@ -200,6 +206,8 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             history,
             report,
             measures,
+            losses: None,
+            outages: None,
             states: states.map(|states| states.reached).unwrap_or_default(),
             injections: world.take_injections(),
         }
@@ -249,24 +257,6 @@ fn sort_checks(scenario: &Scenario, [invariants, history, end]: [Vec<CheckResult
 fn combine_verdicts(checks: &[CheckResult]) -> Verdict {
     let occurs = |verdict: &Verdict| checks.iter().any(|check| check.verdict == *verdict);
     [Verdict::Invalid, Verdict::Unknown].into_iter().find(occurs).unwrap_or(Verdict::Valid)
-}
-
-fn check_invariants<O, M: Monitor<O>>(
-    monitor: &M,
-    panic: Option<String>,
-    ended: SimTime,
-) -> Vec<CheckResult> {
-    let check = |name: &&'static str| {
-        let violation = monitor.violation(name);
-        let verdict = if violation.is_some() { Verdict::Invalid } else { Verdict::Valid };
-        let detail = violation.map(|violation| format!("at {}: {}", violation.at, violation.detail));
-        CheckResult { name, verdict, detail, at: violation.map(|violation| violation.at) }
-    };
-    let panic = panic.map(|message| {
-        let detail = Some(format!("at {ended}: {message}"));
-        CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at: Some(ended) }
-    });
-    monitor.names().iter().map(check).chain(panic).collect()
 }
 
 fn check_final_cluster_state<P: Process, C, M: Monitor<P::Observation>>(

@@ -94,6 +94,7 @@ impl<'p> Decoder<'p> {
             expect,
             sometimes,
             overrides: Vec::new(),
+            warnings: Vec::new(),
             tables: std::mem::take(&mut self.tables),
         })
     }

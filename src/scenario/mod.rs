@@ -102,6 +102,8 @@ pub struct Scenario {
     pub expect: Option<ExpectedVerdict>,
     pub sometimes: Vec<RequiredEvent>,
     pub overrides: Vec<String>,
+    /// The settings that cannot have an effect, each with the reason.
+    pub warnings: Vec<LocatedError>,
     /// The values of all sections, for reports and for the fingerprint.
     pub tables: Vec<SectionSettings>,
 }

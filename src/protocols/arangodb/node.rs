@@ -15,7 +15,7 @@ use crate::base::{ClientId, DiskError, NodeId, Ticket};
 use crate::history::Value;
 use crate::process::{
     Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
-    renumber_nodes_in_text,
+    describe_in_cluster,
 };
 use crate::replication::LogRequest;
 
@@ -238,9 +238,7 @@ impl<G: Consensus> Process for Node<G> {
             TaskState::Coordinator(coordinator) => {
                 (!coordinator.is_serving()).then(|| "refuses requests".to_owned())
             }
-            TaskState::Agent(_) => {
-                Some(renumber_nodes_in_text(&self.consensus.as_ref()?.waits_for()?, first_agent))
-            }
+            TaskState::Agent(_) => describe_in_cluster(first_agent, || self.consensus.as_ref()?.waits_for()),
             TaskState::DbServer(server) => Some(server.describe_wait()),
             TaskState::Broken | TaskState::Scheduler(_) => None,
         }

@@ -14,7 +14,7 @@ use crate::history::Value;
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{
     AbstractState, Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
-    renumber_nodes_in_text,
+    describe_in_cluster,
 };
 use crate::replication::{KvRequest, KvResponse, LogRequest, LogResponse, StateMachine};
 
@@ -259,7 +259,7 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         match &self.role {
             NodeRole::Replica(replica) => replica.waits_for(),
             NodeRole::Supervisor { group, .. } => {
-                Some(renumber_nodes_in_text(&group.waits_for()?, self.config.replicas))
+                describe_in_cluster(self.config.replicas, || group.waits_for())
             }
         }
     }

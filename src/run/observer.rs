@@ -1,0 +1,212 @@
+//! Passes the events of a run to the monitors, the history and the watcher.
+
+use std::fmt;
+
+use super::details::{DetailReporter, RunDetail, describe_message};
+use super::fault_occurrences::FaultRecorder;
+use super::liveness::LivenessChecker;
+use super::states::StateRecorder;
+use super::trace::{TraceLine, Watcher, format_event};
+use crate::base::{LinkId, NodeId, Seed, SimDuration, SimTime};
+use crate::check::{Online, ReportedOperation, SelectedModel};
+use crate::engine::{Happening, Observer, World};
+use crate::faults::MessageEffect;
+use crate::history::{self, Recorder};
+use crate::monitor::Monitor;
+use crate::process::{Client, Process};
+use crate::scenario::Scenario;
+
+/// Limits the memory of the consistency check during a run to a few tens of megabytes.
+const MAX_STATES: usize = 1 << 16;
+
+pub(super) struct RunObserver<'w, M> {
+    pub(super) monitor: M,
+    pub(super) recorder: Recorder,
+    pub(super) faults: FaultRecorder,
+    pub(super) watcher: &'w mut dyn Watcher,
+    /// True if the watcher needs trace lines or details.
+    traces: bool,
+    forwards_lines: bool,
+    pub(super) details: Option<Box<DetailReporter>>,
+    /// True if `states` or `details` need the state of the world after each event.
+    pub(super) inspects_world: bool,
+    /// True if the watcher needs observations or their trace lines.
+    forwards_observations: bool,
+    role_starts: &'w [NodeId],
+    pub(super) event: u64,
+    pub(super) liveness: LivenessChecker,
+    /// The backlog is the time that a node needs to serve all waiting requests.
+    pub(super) backlog: Option<(SimDuration, NodeId)>,
+    /// Checks each operation as soon as it completes.
+    online: Option<Box<Online>>,
+    pub(super) impossible: Option<ReportedOperation>,
+    pub(super) states: Option<Box<StateRecorder>>,
+}
+
+impl<'w, M> RunObserver<'w, M> {
+    pub(super) fn new(
+        scenario: &'w Scenario,
+        seed: Seed,
+        monitor: M,
+        liveness: LivenessChecker,
+        model: &SelectedModel,
+        watcher: &'w mut dyn Watcher,
+    ) -> Self {
+        let last_fork = scenario.forks_of_seed(seed).last().map_or(SimTime::ZERO, |fork| fork.at);
+        let period = (last_fork, scenario.liveness.healing.map_or(SimTime::MAX, |healing| healing.at));
+        let needs_details = watcher.needs_details();
+        if needs_details {
+            watcher.on_detail(0, SimTime::ZERO, RunDetail::Setup { scenario, model });
+        }
+        RunObserver {
+            monitor,
+            recorder: Recorder::default(),
+            faults: FaultRecorder::default(),
+            traces: watcher.traces() || needs_details,
+            forwards_lines: watcher.traces(),
+            details: needs_details.then(|| Box::new(DetailReporter::new(scenario.nodes))),
+            inspects_world: scenario.records_states || needs_details,
+            forwards_observations: watcher.traces() || watcher.listens() || needs_details,
+            watcher,
+            role_starts: &scenario.role_starts,
+            event: 0,
+            liveness,
+            backlog: None,
+            online: scenario.stops_at_violation.then(|| Box::new(model.create_online_check(MAX_STATES))),
+            impossible: None,
+            states: scenario.records_states.then(|| Box::new(StateRecorder::new(scenario.nodes, period))),
+        }
+    }
+
+    #[cold]
+    fn record_happening<P: Process>(&mut self, at: SimTime, happening: &Happening<P>)
+    where
+        M: Monitor<P::Observation>,
+    {
+        self.faults.record_fault(at, happening);
+        if let Some(states) = &mut self.states {
+            states.on_happening(at, happening);
+        }
+        if let Happening::Crashed { node, .. } = happening {
+            self.monitor.on_crash(at, *node);
+        }
+        if self.traces {
+            self.forward_happening(at, happening);
+        }
+    }
+
+    #[inline(never)]
+    fn forward_happening<P: Process>(&mut self, at: SimTime, happening: &Happening<P>) {
+        if self.forwards_lines {
+            self.watcher.on_line(TraceLine::new(self.event, at, happening, self.role_starts));
+        }
+        if let Some(details) = &mut self.details {
+            let report = &mut |detail: RunDetail<'_>| self.watcher.on_detail(self.event, at, detail);
+            details.report_happening(happening, self.role_starts, report);
+        }
+    }
+
+    #[cold]
+    fn forward_operation(&mut self, event: &history::Event) {
+        let time = event.time.unwrap_or_default();
+        if self.details.is_some() {
+            self.watcher.on_detail(self.event, time, RunDetail::HistoryEvent);
+        }
+        if self.forwards_lines {
+            let key = event.key.as_ref().map_or(String::new(), |key| format!(" key {key}"));
+            let text = format!("{} {}{key} {}", event.kind.name(), event.f, event.value);
+            let place = format!("process {}", event.process);
+            self.watcher.on_line(TraceLine { event: self.event, time, kind: "operation", place, text });
+        }
+    }
+
+    #[inline(never)]
+    pub(super) fn inspect_world<P: Process, C: Client<P>>(&mut self, world: &World<P, C>) {
+        if let Some(states) = &mut self.states {
+            states.record_pending_moments(world, self.event);
+        }
+        if let Some(details) = &mut self.details {
+            details
+                .report_changes(world, &mut |detail| self.watcher.on_detail(self.event, world.now(), detail));
+        }
+    }
+
+    #[cold]
+    fn forward_observation<O: fmt::Debug>(&mut self, at: SimTime, node: NodeId, observation: &O)
+    where
+        M: Monitor<O>,
+    {
+        self.watcher.on_observation(observation);
+        if self.details.is_some() {
+            let text = &|| format_event(node, observation, self.role_starts);
+            let is_violated = |name: &&str| self.monitor.violation(name).is_some();
+            let violated = match self.monitor.is_violated() {
+                true => self.monitor.names().iter().copied().filter(is_violated).collect(),
+                false => Vec::new(),
+            };
+            self.watcher.on_detail(self.event, at, RunDetail::Observed { node, text, violated: &violated });
+        }
+        if self.forwards_lines {
+            let text = format_event(node, observation, self.role_starts);
+            let place = node.to_string();
+            self.watcher.on_line(TraceLine { event: self.event, time: at, kind: "observe", place, text });
+        }
+    }
+}
+
+impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> {
+    fn traces(&self) -> bool {
+        self.traces
+    }
+
+    fn listens(&self) -> bool {
+        true
+    }
+
+    /// Only a trace needs the most frequent events, so the engine makes no call for them in other runs.
+    #[inline]
+    fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {
+        use Happening::{ClientTimer, Durable, Message, Request, Response, Timer};
+        let is_frequent = matches!(
+            happening,
+            Message { .. }
+                | Request { .. }
+                | Response { .. }
+                | Timer { .. }
+                | ClientTimer { .. }
+                | Durable { .. }
+        );
+        if self.traces || !is_frequent {
+            self.record_happening(at, happening);
+        }
+    }
+
+    fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {
+        describe_message(message, self.role_starts, &mut |message| {
+            self.watcher.on_detail(self.event, at, RunDetail::Sent { message, arrival });
+        });
+    }
+
+    fn on_message_fault(&mut self, at: SimTime, link: LinkId, kind: &'static str, effect: MessageEffect) {
+        self.watcher.on_detail(self.event, at, RunDetail::MessageFault { link, kind, effect });
+    }
+
+    fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {
+        self.monitor.observe(at, node, observation);
+        if self.forwards_observations {
+            self.forward_observation(at, node, observation);
+        }
+    }
+
+    fn on_operation(&mut self, event: history::Event) {
+        if self.traces {
+            self.forward_operation(&event);
+        }
+        self.liveness.observe(&event);
+        if let Some(online) = &mut self.online {
+            // If the history is malformed, the check after the run reports the error.
+            self.impossible = self.impossible.take().or(online.push(&event).unwrap_or(None));
+        }
+        self.recorder.push(event);
+    }
+}
