@@ -28,8 +28,8 @@ mod witness;
 pub use budget::Budget;
 pub use levels::{
     ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, LevelViolation,
-    LinearizableWritesCheck, Measure, Outage, Quantiles, SequentialConsistencyCheck, StaleRead, Staleness,
-    StalenessBounds, WeakLevelChecker,
+    LinearizableWritesCheck, Measure, Outage, ProvenLosses, Quantiles, SequentialConsistencyCheck, StaleRead,
+    Staleness, StalenessBounds, WeakLevelChecker,
 };
 pub use models::{
     ConsensusObject, Counter, DataType, Effect, ElementList, FencedLock, FencedLockState, FifoQueue, Kv,
@@ -45,7 +45,7 @@ pub use report::{Report, ReportedOperation, Verdict, ViolationExplanation};
 pub use crate::deprecated::{Case, Promise, Violation, decide};
 use crate::history::{History, HistoryError};
 
-/// Checks whether `history` is linearizable for `model`.
+/// Checks whether `history` is linearizable for `model`. The verdict is unknown if no operation succeeded.
 ///
 /// ```
 /// use atropos::check::{Budget, Register, Verdict, check};
@@ -63,7 +63,8 @@ use crate::history::{History, HistoryError};
 /// # Ok::<(), atropos::history::HistoryError>(())
 /// ```
 pub fn check<M: Model>(history: &History, model: &M, budget: &mut Budget) -> Result<Report, HistoryError> {
-    Ok(judge(&CheckInput::new(history, model)?, budget))
+    let case = CheckInput::new(history, model)?;
+    Ok(case.require_evidence(judge(&case, budget)))
 }
 
 pub fn judge(case: &CheckInput, budget: &mut Budget) -> Report {

@@ -9,7 +9,7 @@ use super::automaton::{IdAllocator, NONE, StateId};
 use super::erased::{ErasedModel, StateStore};
 use super::models::{DataType, Effect, Model};
 use super::refutation::{self, ImpossibleResults};
-use super::report::{self, Report, ReportedOperation, ViolationExplanation};
+use super::report::{self, Report, ReportedOperation, Verdict, ViolationExplanation};
 use super::{ImpossibleOperation, PerObjectResult};
 use crate::base::{HashTable, keys::shorten_text};
 use crate::history::{
@@ -148,6 +148,20 @@ impl CheckInput {
         let picture = report::draw_operation_timeline(operations, operation, cause, &self.origin);
         let states = states.iter().map(|&state| shorten_text(self.format_state(partition, state))).collect();
         ViolationExplanation { is_first, possible_before, reason, states, picture }
+    }
+
+    /// A history without a successful operation satisfies every model, so it is no evidence of correctness.
+    pub(crate) fn explain_missing_evidence(&self) -> Option<&'static str> {
+        (self.counts.ok == 0 && self.counts.total() > 0).then_some("no operation succeeded")
+    }
+
+    /// Makes a valid verdict unknown if no operation succeeded.
+    pub(crate) fn require_evidence(&self, mut report: Report) -> Report {
+        if let Some(why) = self.explain_missing_evidence().filter(|_| report.verdict == Verdict::Valid) {
+            report.verdict = Verdict::Unknown;
+            report.note = Some(why.to_owned());
+        }
+        report
     }
 
     pub fn operations(&self) -> &[HistoryOperation] {
@@ -389,7 +403,7 @@ mod tests {
     use std::cell::Cell;
 
     use super::*;
-    use crate::check::{Budget, ModelName, SelectedModel, Verdict, judge};
+    use crate::check::{Budget, ModelName, SelectedModel, judge};
     use crate::history::{Event, Kind};
 
     #[test]

@@ -112,6 +112,10 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
     let specification = || model.specification.as_ref().map_err(String::clone);
     let history = args.source.read(KeyDetection::Recognised)?;
     let operations = history.operations().map_err(invalid)?;
+    if let Some(read) = specification().ok().and_then(|model| model.find_read_with_steps(&operations)) {
+        let message = "this read is a list of steps [f register value]: check it with --model multi-register";
+        return Err(invalid(history.create_error_at(read.invoked, message.to_owned())));
+    }
     let mut remarks = args.source.list_parser_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
     session.interrupt.listen_for_signals()?;
@@ -137,11 +141,18 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
     let check = |asked| -> Result<_> {
         Ok(sweep::check_consistency(&case, specification()?, asked, threads, &limits, interrupt)?)
     };
-    let levels = question.map(check).transpose()?;
+    let mut levels = question.map(check).transpose()?;
+    if let (Some(levels), Some(why)) = (&mut levels, case.explain_missing_evidence())
+        && levels.ladder.level_results().iter().all(|result| result.verdict != Verdict::Invalid)
+    {
+        levels.ladder = ConsistencyReport::new_with_unknown_verdicts(why);
+        levels.report = None;
+    }
     let mut report = None;
     if question.is_none() && !has_analysis {
         let wanted = if args.verdict_only { Verbosity::Verdict } else { Verbosity::Explanation };
-        let report = report.insert(sweep::check_history(&case, wanted, threads, &limits, interrupt)?);
+        let found = sweep::check_history(&case, wanted, threads, &limits, interrupt)?;
+        let report = report.insert(case.require_evidence(found));
         let suggest = |first| suggest_initial_value(first, case.operations(), specification().ok()?);
         remarks.extend(report.first_impossible.as_ref().and_then(suggest));
     } else if question.is_none() {
@@ -152,13 +163,19 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
     }
     let (wall_seconds, peak_memory_bytes) = (limits.start.elapsed_seconds(), read_peak_memory());
     let staleness = args.staleness.then(|| Staleness::of(&history, case.operations(), specification()?));
-    let durability = args.durability.then(|| Durability::measure_durability(&case, specification()?));
+    let durability = args.durability.then(|| Durability::from_proven_losses(&case, specification()?));
+    let unchecked_nil_reads =
+        specification().map_or(0, |model| model.count_unchecked_nil_reads(case.operations()));
+    let nil_reads_note =
+        specification().ok().and_then(|model| describe_nil_reads(unchecked_nil_reads, model));
+    remarks.extend(nil_reads_note.clone());
     let ladder = levels.as_ref().map(|levels| &levels.ladder);
     let results = HistoryCheckResults {
         file: &args.source.file,
         model: name,
         case: &case,
         remarks: &remarks,
+        unchecked_nil_reads,
         load_seconds,
         wall_seconds,
         peak_memory_bytes,
@@ -169,7 +186,16 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
         durability: durability.transpose().map_err(|why| format!("--durability: {why}"))?,
     };
     args.html.iter().try_for_each(|path| write_page(path, &history, &results, session))?;
-    write_results(&results, args.json, session)
+    write_results(&results, nil_reads_note, args.json, session)
+}
+
+fn describe_nil_reads(unchecked: u64, specification: &Specification) -> Option<String> {
+    let reads = pluralize(unchecked, "nil read", "nil reads");
+    let reason = match specification.model {
+        ModelName::Counter | ModelName::Set => "nil means that the result is missing",
+        _ => "if nil means no value, add --nil-reads absent",
+    };
+    (unchecked > 0).then(|| format!("{reads} not checked: {reason}"))
 }
 
 fn write_page(
@@ -203,7 +229,12 @@ fn write_page(
     Ok(())
 }
 
-fn write_results(results: &HistoryCheckResults, json: bool, session: &mut CommandContext) -> Result<()> {
+fn write_results(
+    results: &HistoryCheckResults,
+    nil_reads_note: Option<String>,
+    json: bool,
+    session: &mut CommandContext,
+) -> Result<()> {
     let (verdict, line) = results.summarize_history_check();
     session.exit_code = ExitCode::from_verdict(verdict, None);
     if json {
@@ -219,7 +250,12 @@ fn write_results(results: &HistoryCheckResults, json: bool, session: &mut Comman
     // A valid history can have stale reads, so their number is printed next to the verdict.
     let staleness = results.staleness.as_ref().filter(|found| found.reads > 0);
     let stale = staleness.map(|found| pluralize(found.stale, "stale read", "stale reads") + " measured");
-    let notes = [unchecked, stale].into_iter().flatten().collect::<Vec<_>>().join(", ");
+    let no_evidence = results.case.explain_missing_evidence().filter(|_| verdict == Verdict::Unknown);
+    let notes = [no_evidence.map(str::to_owned), unchecked, stale, nil_reads_note]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(", ");
     let verdict = if notes.is_empty() { verdict.to_string() } else { format!("{verdict} ({notes})") };
     Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
 }

@@ -11,8 +11,8 @@ use super::{CommandError, Result};
 use crate::base::{SimDuration, decode_text};
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
-    Completion, Event, Format, History, HistoryError, HistoryOperation, JsonLines, KeyDetection, Kind,
-    ReaderConfig, read_history_with_config, shorten_text,
+    Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation, JsonLines,
+    KeyDetection, Kind, ReaderConfig, read_history_with_config, shorten_text,
 };
 use crate::report::summary_line::pluralize;
 
@@ -20,6 +20,7 @@ use crate::report::summary_line::pluralize;
 const BLOCK_BYTES: usize = 1 << 18;
 const MAX_MESSAGE_LENGTH: usize = 1000;
 const MAX_LISTED_PROCESSES: usize = 3;
+const MAX_LISTED_FIELDS: usize = 10;
 
 #[derive(Debug, Args)]
 pub(super) struct HistoryFile {
@@ -106,8 +107,38 @@ impl HistoryFile {
             )
         });
         let keys = recognised_keys.or(possible_keys).map(str::to_owned);
-        [describe_ignored_events(history), keys, unit, decreasing_times].into_iter().flatten().collect()
+        let fields = [describe_ignored_fields(remarks), describe_error_fields(remarks)];
+        let all = [describe_ignored_events(history), keys, unit, decreasing_times].into_iter().chain(fields);
+        all.flatten().collect()
     }
+}
+
+fn describe_ignored_fields(remarks: &FormatAssumptions) -> Option<String> {
+    let names = remarks.ignored_fields.iter().map(|name| format!("`{}`", shorten_text(name)));
+    let noun = if remarks.ignored_fields.len() == 1 { "field" } else { "fields" };
+    join_first_items(names.collect(), ", ").map(|names| format!("ignored the {noun} {names}"))
+}
+
+fn describe_error_fields(remarks: &FormatAssumptions) -> Option<String> {
+    let errors = remarks.errors.iter().map(|((error, outcome), count)| {
+        let meaning = match outcome {
+            Kind::Fail => "fail (no effect)",
+            Kind::Ok => "a read of nil",
+            Kind::Info | Kind::Invoke => "info (unknown outcome)",
+        };
+        format!("`{error}` is read as {meaning} in {}", pluralize(*count, "operation", "operations"))
+    });
+    join_first_items(errors.collect(), "; ")
+}
+
+/// Returns `None` for an empty list.
+fn join_first_items(mut items: Vec<String>, separator: &str) -> Option<String> {
+    let others = items.len().saturating_sub(MAX_LISTED_FIELDS);
+    items.truncate(MAX_LISTED_FIELDS);
+    if others > 0 {
+        items.push(format!("and {others} more"));
+    }
+    (!items.is_empty()).then(|| items.join(separator))
 }
 
 fn describe_ignored_events(history: &History) -> Option<String> {

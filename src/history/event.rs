@@ -1,5 +1,6 @@
 //! The events of a client history.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::format::EdnTypeHints;
@@ -67,6 +68,11 @@ pub struct FormatAssumptions {
     pub has_recognised_keys: bool,
     /// `time_unit` is the unit that the file reader assumed for times with fractions, such as 1.5.
     pub time_unit: Option<&'static str>,
+    /// The fields of Porcupine's operations that the file reader ignored, such as `Input.Version`.
+    pub ignored_fields: BTreeSet<String>,
+    /// Counts Porcupine's operations by the error in their `Output`, such as `Err "ErrVersion"`, and by the
+    /// type of event that the file reader assumed for this error.
+    pub errors: BTreeMap<(String, Kind), u64>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -83,7 +89,7 @@ pub struct Event {
 }
 
 choices! {
-    #[derive(Hash)]
+    #[derive(PartialOrd, Ord, Hash)]
     pub enum Kind {
         /// A client starts the operation.
         Invoke = "invoke",

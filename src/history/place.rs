@@ -24,7 +24,7 @@ impl std::error::Error for HistoryError {}
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SourceMap {
-    /// `sources` is empty for files with exactly one event per line and no `:index` fields.
+    /// `sources` is empty for files with exactly one event per line and no `:index` or `:final?` fields.
     sources: Vec<SourcePosition>,
     pub(super) process_names: BTreeMap<u64, Text>,
 }
@@ -34,6 +34,7 @@ struct SourcePosition {
     line: u32,
     column: u32,
     jepsen_index: Option<u32>,
+    is_final: bool,
 }
 
 impl SourceMap {
@@ -46,14 +47,30 @@ impl SourceMap {
         if !is_plain || !self.sources.is_empty() {
             self.store_source_positions(index);
             let column = u32::try_from(place.column).unwrap_or(u32::MAX);
-            self.sources.push(SourcePosition { line: place.line as u32, column, jepsen_index });
+            self.sources.push(SourcePosition {
+                line: place.line as u32,
+                column,
+                jepsen_index,
+                is_final: false,
+            });
         }
+    }
+
+    /// `index` is the latest event.
+    pub(super) fn mark_final(&mut self, index: usize) {
+        self.store_source_positions(index + 1);
+        self.sources[index].is_final = true;
+    }
+
+    /// Returns true if the event has Jepsen's field `:final? true`.
+    pub(crate) fn is_marked_final(&self, index: usize) -> bool {
+        self.sources.get(index).is_some_and(|source| source.is_final)
     }
 
     #[inline]
     fn store_source_positions(&mut self, count: usize) {
         if self.sources.is_empty() {
-            let plain = |line| SourcePosition { line, column: 1, jepsen_index: None };
+            let plain = |line| SourcePosition { line, column: 1, jepsen_index: None, is_final: false };
             self.sources.extend((1..=count as u32).map(plain));
         }
     }

@@ -3,8 +3,7 @@
 use super::Json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
 use super::summary_line::{
-    pluralize, summarize_durability, summarize_history, summarize_level_result, summarize_staleness,
-    summarize_strongest_levels,
+    pluralize, summarize_history, summarize_level_result, summarize_staleness, summarize_strongest_levels,
 };
 use crate::base::SimDuration;
 use crate::check::{
@@ -18,6 +17,8 @@ pub struct HistoryCheckResults<'a> {
     pub model: &'a str,
     pub case: &'a CheckInput,
     pub remarks: &'a [String],
+    /// Number of reads that returned nil and are legal in every state.
+    pub unchecked_nil_reads: u64,
     pub load_seconds: f64,
     pub wall_seconds: f64,
     pub peak_memory_bytes: u64,
@@ -33,6 +34,14 @@ type JsonFields = Vec<(&'static str, Json)>;
 impl HistoryCheckResults<'_> {
     /// Returns the worst verdict of all requested checks, and the summary line of the first check with this verdict.
     pub fn summarize_history_check(&self) -> (Verdict, String) {
+        let (verdict, line) = self.summarize_requested_checks();
+        match self.case.explain_missing_evidence() {
+            Some(why) if verdict != Verdict::Invalid => (Verdict::Unknown, format!("Inconclusive: {why}.")),
+            _ => (verdict, line),
+        }
+    }
+
+    fn summarize_requested_checks(&self) -> (Verdict, String) {
         let count = self.case.counts.total();
         let of_level = self.level.map(|(finding, ladder)| match ladder.strongest().is_empty() {
             false if self.lists_all_levels => (Verdict::Valid, summarize_strongest_levels(ladder, count)),
@@ -78,7 +87,10 @@ impl HistoryCheckResults<'_> {
     }
 
     pub fn to_json(&self) -> Json {
-        let mut report = self.report.cloned().unwrap_or_else(|| self.case.create_empty_report());
+        let mut report = self
+            .report
+            .cloned()
+            .unwrap_or_else(|| self.case.require_evidence(self.case.create_empty_report()));
         let mut of_level: JsonFields = Vec::new();
         if let Some((level, levels)) = self.level {
             level.algorithm.clone_into(&mut report.algorithm);
@@ -112,6 +124,7 @@ impl HistoryCheckResults<'_> {
             ("first_impossible", first_impossible.unwrap_or(().into())),
             ("note", report.note.into()),
             ("remarks", self.remarks.into()),
+            ("unchecked_nil_reads", self.unchecked_nil_reads.into()),
         ];
         fields.extend(of_level);
         fields.extend(self.staleness.as_ref().map(|found| ("staleness", convert_staleness_to_json(found))));
@@ -202,6 +215,8 @@ fn convert_durability_to_json(found: &Durability, case: &CheckInput) -> Json {
         ("verdict", found.verdict.to_string().into()),
         ("acknowledged", found.acknowledged.into()),
         ("reads", found.reads.into()),
+        ("lost_at_least", found.lost.len().into()),
+        ("dirty_at_least", found.dirty.len().into()),
     ];
     let groups = DURABILITY_GROUPS.into_iter();
     fields.extend(groups.map(|(name, _, _, list)| (name, convert_operations_to_json(list(found), case))));
@@ -297,10 +312,29 @@ const DURABILITY_GROUPS: [DurabilityCategory; 8] = [
 
 fn explain_durability(found: &Durability) -> String {
     let mut text = format!("durability: {}: {} writes acknowledged", found.verdict, found.acknowledged);
+    if found.verdict == Verdict::Invalid {
+        text += &format!("; at least {} lost, at least {} dirty reads", found.lost.len(), found.dirty.len());
+    }
     for (_, label, description, indices) in DURABILITY_GROUPS {
         text += &format!("\n  {label:12} {:>8}  {description}", indices(found).len());
     }
     text.extend(found.examples.iter().map(|example| format!("\n  {}", example.story)));
     let note = found.note.as_ref().map_or(String::new(), |note| format!("\n  note: {note}"));
     format!("{text}{note}\n")
+}
+
+/// A history can hide losses, so the numbers are lower bounds.
+fn summarize_durability(found: &Durability) -> String {
+    let acknowledged = pluralize(found.acknowledged, "acknowledged write", "acknowledged writes");
+    let [lost, dirty, unwritten] = [&found.lost, &found.dirty, &found.unexpected].map(Vec::len);
+
+    match (found.verdict, &found.note) {
+        (Verdict::Valid, _) => format!("No read shows a loss among {acknowledged}."),
+        (Verdict::Invalid, _) => format!(
+            "Lost: at least {lost} of {acknowledged}; dirty reads: at least {dirty}; reads of unwritten values: \
+             {unwritten}."
+        ),
+        (Verdict::Unknown, Some(why)) if found.reads > 0 => format!("Inconclusive: {why}."),
+        (Verdict::Unknown, _) => format!("Inconclusive: no read covers the {acknowledged}."),
+    }
 }

@@ -17,6 +17,7 @@ use super::accesses::{
 };
 use super::explanation::EXAMPLES;
 use super::fenwick::FenwickTree;
+use super::final_counts::check_counters;
 use crate::base::HashTable;
 use crate::check::{CheckInput, ModelName, Specification, Verdict};
 use crate::history::{Completion, Function, HistoryOperation, SourceMap, Value};
@@ -49,7 +50,8 @@ pub struct Durability {
 }
 
 impl Durability {
-    /// The model must be a register or a set. Each returned value must be written only once.
+    /// The model must be a register, a set or a counter. Each value that a register returns must be written
+    /// only once.
     pub fn of(operations: &[HistoryOperation], spec: &Specification) -> Result<Self, String> {
         DurabilityCheck::check_writes(HistoryOperations { all: operations, names: SourceMap::EMPTY }, spec)
     }
@@ -68,10 +70,10 @@ struct DurabilityCheck<'o> {
 impl DurabilityCheck<'_> {
     fn check_writes(operations: HistoryOperations<'_>, model: &Specification) -> Result<Durability, String> {
         let mut check = DurabilityCheck { operations, found: Durability::default() };
-        if model.model == ModelName::Set {
-            check.check_durability_of_set(model)?;
-        } else {
-            check.check_durability_of_registers(&KeyAccesses::new(operations, model)?);
+        match model.model {
+            ModelName::Set => check.check_durability_of_set(model)?,
+            ModelName::Counter => check_counters(operations, model, &mut check.found),
+            _ => check.check_durability_of_registers(&KeyAccesses::new(operations, model)?),
         }
         Ok(check.into_result())
     }

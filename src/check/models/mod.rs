@@ -26,7 +26,9 @@ use super::erased::ErasedModel;
 use super::{CheckInput, Online};
 use crate::base::Digest;
 use crate::base::keys::choices;
-use crate::history::{History, HistoryError, HistoryOperation, Value, shorten_text, suggest_valid_names};
+use crate::history::{
+    Completion, History, HistoryError, HistoryOperation, Value, shorten_text, suggest_valid_names,
+};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect<S> {
@@ -291,6 +293,36 @@ impl Specification {
         CheckInput::split_by_object(history, operations, model, &|| true)
     }
 
+    /// Counts the successful reads that returned nil and are therefore legal in every state.
+    pub fn count_unchecked_nil_reads(&self, operations: &[HistoryOperation]) -> u64 {
+        let successful = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
+        let is_nil_read = |operation: &&HistoryOperation| operation.f.is_read() && operation.output.is_nil();
+
+        let count = match (self.model, self.nil_reads) {
+            (ModelName::Counter | ModelName::Set, _)
+            | (ModelName::Register | ModelName::CasRegister | ModelName::Kv, NilReads::Unknown) => {
+                successful.filter(is_nil_read).count()
+            }
+            (ModelName::MultiRegister, NilReads::Unknown) => {
+                let steps = successful.flat_map(|one| parse_transaction(&one.output).unwrap_or_default());
+                steps.filter(|step| !step.is_write && step.value.is_nil()).count()
+            }
+            _ => 0,
+        };
+        count as u64
+    }
+
+    /// Returns a read of a single register that has the argument of a transaction, such as `[[:r 4 nil]]`.
+    pub(crate) fn find_read_with_steps<'o>(
+        &self,
+        operations: &'o [HistoryOperation],
+    ) -> Option<&'o HistoryOperation> {
+        let is_register = matches!(self.model, ModelName::Register | ModelName::CasRegister | ModelName::Kv);
+        let read = operations.iter().find(|operation| operation.f.is_read())?;
+        let has_steps = parse_transaction(&read.input).is_ok_and(|steps| !steps.is_empty());
+        (is_register && has_steps).then_some(read)
+    }
+
     fn create_model(&self) -> Result<Arc<dyn ErasedModel>, String> {
         let &Specification { model: name, ref initial, nil_reads } = self;
         Ok(match name {
@@ -403,7 +435,7 @@ pub struct NamedModel {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Completion, Function};
+    use crate::history::Function;
 
     pub(super) fn create_operation(
         f: &str,

@@ -49,7 +49,10 @@ pub(super) fn create_read_effect(operation: &HistoryOperation, nil_reads: NilRea
 
 pub(super) fn create_cas_effect(operation: &HistoryOperation) -> Result<Effect<Value>, String> {
     let Some((old, new)) = operation.input.as_pair() else {
-        return Err(format!("the argument of a cas is [old, new], not {}", operation.input));
+        let has_key = operation.key.is_none() && operation.input.elements_of_list().len() == 3;
+        let hint =
+            if has_key { "; for [key old new], every value needs a key: add --independent" } else { "" };
+        return Err(format!("the argument of a cas is [old, new], not {}{hint}", operation.input));
     };
     Ok(Effect::Assign { guard: Some(old.clone()), leaves: Some(new.clone()) })
 }
@@ -92,7 +95,10 @@ impl Model for MultiRegister {
     }
 
     fn effect(&self, operation: &HistoryOperation) -> Result<Effect<RegisterValues>, String> {
-        if operation.f.name() != "txn" {
+        // Some Jepsen tests name a transaction after its steps: `read` or `write`.
+        let is_named_after_steps = matches!(operation.f, Function::Read | Function::Write);
+        let has_steps = || parse_transaction(&operation.input).is_ok();
+        if !(operation.f == Function::Txn || is_named_after_steps && has_steps()) {
             return Err(ModelName::MultiRegister.describe_unsupported_operation(operation));
         }
         let requested = parse_transaction(&operation.input)?;

@@ -3,7 +3,7 @@
 //! 1. Find the clients. A process with a number is always a client. A process with a name instead of a
 //!    number may be a nemesis.
 //! 2. If no event has a process, assign a process to each event.
-//! 3. Extract the key from each value `[key value]`, as in Jepsen's independent tests.
+//! 3. Extract the key from each value `[key value]` or `[key old new]`, as in Jepsen's independent tests.
 //! 4. Sort the events by time if the caller requests this order.
 
 use super::fields::{Field, ParsedEvent};
@@ -74,6 +74,9 @@ impl HistoryBuilder {
             parsed.event.process = FIRST_NAMED + position as u64;
         }
         self.history.push(place, parsed.jepsen_index, parsed.event);
+        if parsed.is_final {
+            self.history.origin.mark_final(index);
+        }
     }
 
     pub(super) fn finish(mut self) -> Result<History, HistoryError> {
@@ -234,10 +237,31 @@ fn has_key_value_pairs(events: &[Event]) -> bool {
         let pair = event.value.as_pair();
         event.key.is_none() && pair.is_some_and(|(key, value)| !key.is_nil() && value.is_nil())
     };
-    let may_be_pair = |e: &Event| matches!(e.kind, Kind::Fail | Kind::Info) || e.value.as_pair().is_some();
+    let may_be_pair = |e: &Event| matches!(e.kind, Kind::Fail | Kind::Info) || has_key_in_value(e);
     let invocations = events.iter().filter(|event| event.kind == Kind::Invoke);
     let mut reads = invocations.filter(|event| has_no_argument(&event.f)).peekable();
-    reads.peek().is_some() && reads.all(is_key_and_nil) && events.iter().all(may_be_pair)
+    let is_flat_cas = |event: &Event| event.key.is_none() && extract_flat_cas(event).is_some();
+    let shows_keys = reads.peek().is_some() || events.iter().any(is_flat_cas);
+    shows_keys && reads.all(is_key_and_nil) && events.iter().all(may_be_pair)
+}
+
+fn has_key_in_value(event: &Event) -> bool {
+    event.value.as_pair().is_some() || extract_flat_cas(event).is_some()
+}
+
+/// Returns the parts of `[key old new]`.
+fn extract_flat_cas(event: &Event) -> Option<[&Value; 3]> {
+    match event.value.elements_of_list() {
+        [key, old, new] if event.f == Function::Cas => Some([key, old, new]),
+        _ => None,
+    }
+}
+
+fn extract_key_and_value(event: &Event) -> Option<(Value, Value)> {
+    match extract_flat_cas(event) {
+        Some([key, old, new]) => Some((key.clone(), Value::new_pair(old.clone(), new.clone()))),
+        None => event.value.as_pair().map(|(key, value)| (key.clone(), value.clone())),
+    }
 }
 
 fn split_keys_from_values(history: &mut History) -> Result<(), HistoryError> {
@@ -249,7 +273,7 @@ fn split_keys_from_values(history: &mut History) -> Result<(), HistoryError> {
         }
         // The value of a `fail` or `info` event may be an error without a key, such as `[:timeout 3]`.
         let has_value = matches!(event.kind, Kind::Invoke | Kind::Ok);
-        match event.value.as_pair().map(|(key, value)| (key.clone(), value.clone())) {
+        match extract_key_and_value(event) {
             Some((key, value)) if has_value || open.get(&event.process) == Some(&key) => {
                 if event.kind == Kind::Invoke {
                     open.insert(event.process, key.clone());

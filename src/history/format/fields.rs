@@ -17,24 +17,25 @@ pub(super) enum Field {
     Value,
     Time,
     Index,
+    Final,
     Other,
 }
 
 impl Field {
     pub(super) fn name(self) -> &'static str {
-        static NAMES: [&str; 8] = ["process", "type", "f", "key", "value", "time", "index", ""];
+        static NAMES: [&str; 9] = ["process", "type", "f", "key", "value", "time", "index", "final?", ""];
         NAMES[self as usize]
     }
 
     pub(super) fn parse(name: &str) -> Field {
-        use Field::{F, Index, Key, Process, Time, Type, Value};
-        let known = [Process, Type, F, Key, Value, Time, Index];
+        use Field::{F, Final, Index, Key, Process, Time, Type, Value};
+        let known = [Process, Type, F, Key, Value, Time, Index, Final];
         known.into_iter().find(|field| field.name() == name).unwrap_or(Field::Other)
     }
 
     /// Returns the bit that marks a field as read, or 0 for fields that an event may contain several times.
     const fn presence_bit(self) -> u8 {
-        if matches!(self, Field::Index | Field::Other) { 0 } else { 1 << self as u8 }
+        if matches!(self, Field::Index | Field::Final | Field::Other) { 0 } else { 1 << self as u8 }
     }
 
     pub(super) fn describe_missing_field(self) -> String {
@@ -95,16 +96,33 @@ pub(super) struct ParsedEvent {
     /// The fractional part of the event's time, in billionths of the time unit.
     pub(super) fraction: u32,
     pub(super) jepsen_index: Option<u32>,
+    /// Jepsen marks the reads after the last fault with `:final? true`.
+    pub(super) is_final: bool,
 }
 
 impl ParsedEvent {
     #[inline]
     pub(super) fn new(start: usize) -> Self {
-        let (kind, f, value) = (Kind::Invoke, Function::Txn, Value::Nil);
-        let event = Event { process: 0, kind, f, key: None, value, time: None };
-        let (given, errors, has_process, has_f) = (0, Vec::new(), false, false);
-        let (process_name, fraction, jepsen_index) = (None, 0, None);
-        ParsedEvent { start, given, errors, event, has_process, has_f, process_name, fraction, jepsen_index }
+        let event = Event {
+            process: 0,
+            kind: Kind::Invoke,
+            f: Function::Txn,
+            key: None,
+            value: Value::Nil,
+            time: None,
+        };
+        ParsedEvent {
+            start,
+            given: 0,
+            errors: Vec::new(),
+            event,
+            has_process: false,
+            has_f: false,
+            process_name: None,
+            fraction: 0,
+            jepsen_index: None,
+            is_final: false,
+        }
     }
 
     #[inline]
@@ -130,6 +148,7 @@ impl ParsedEvent {
             Field::Index => parser.parse_number().map(|number| {
                 self.jepsen_index = number.and_then(|(whole, _)| u32::try_from(whole).ok());
             }),
+            Field::Final => parser.parse_value().map(|mark| self.is_final = mark == Value::Bool(true)),
             Field::Other => parser.skip_value(),
         };
         parsed.or_else(|error| self.skip_invalid_field(error, field, start, parser))
@@ -160,6 +179,9 @@ impl ParsedEvent {
             // If some events have no process, pandas writes the process 1 as `1.0`.
             self.set_process(Some(ProcessId::Number(number)));
             return Ok(());
+        }
+        if field == Field::Final {
+            return parser.skip_value();
         }
         if matches!(field, Field::Process | Field::Index | Field::Other) {
             return Err(error);

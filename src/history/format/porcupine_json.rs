@@ -8,6 +8,12 @@
 //! The reader accepts the types `Input` and `Output` of Porcupine's examples:
 //! * `Op` is a name such as `get`, or a number: 0 for get, 1 for put, 2 for append.
 //! * In a get, an empty string means nil.
+//! * The fields `Err`, `Error`, `Unknown` and `Ok` of `Output` decide the outcome. Only an error that names a
+//!   refusal proves that the operation had no effect. After any other error, the outcome is unknown.
+//!
+//! The history lists the ignored fields, and the outcome that the reader assumed for each error.
+
+use std::collections::BTreeSet;
 
 use super::builder::sort_events_by_time;
 use super::fields::FieldParser as _;
@@ -23,13 +29,17 @@ pub(super) fn begins_with_porcupine_operation(text: &str) -> bool {
 
 pub(super) fn read(text: &str) -> Result<History, HistoryError> {
     let (mut operations, mut find_place) = (Vec::new(), create_position_finder(text));
+    let mut ignored_fields = BTreeSet::new();
     let items = JsonParser::new(text, false).parse_objects(|parser| {
         let place = find_place(*parser.position());
-        operations.push(parse_operation(parser, place)?);
+        operations.push(parse_operation(parser, place, &mut ignored_fields)?);
         Ok(())
     });
     items.map_err(|error| error.into_history_error(text))?;
-    convert_operations_to_history(operations)
+
+    let mut history = convert_operations_to_history(operations)?;
+    history.remarks.ignored_fields = ignored_fields;
+    Ok(history)
 }
 
 struct PorcupineOperation {
@@ -39,6 +49,7 @@ struct PorcupineOperation {
     key: Option<Value>,
     input: Value,
     output: Value,
+    error: Option<OutputError>,
     call: i64,
     ret: i64,
 }
@@ -46,20 +57,30 @@ struct PorcupineOperation {
 /// An operation without a response has the return time `math.MaxInt64`.
 const NEVER: i64 = i64::MAX;
 
-fn parse_operation(parser: &mut JsonParser<'_>, place: FilePosition) -> ParseResult<PorcupineOperation> {
+const FUNCTION_FIELDS: &[&str] = &["op", "type", "kind", "f"];
+const VALUE_FIELDS: &[&str] = &["value", "val", "arg"];
+
+fn parse_operation(
+    parser: &mut JsonParser<'_>,
+    place: FilePosition,
+    ignored_fields: &mut BTreeSet<String>,
+) -> ParseResult<PorcupineOperation> {
     let at = *parser.position();
     let (mut client, mut input, mut output, mut call, mut ret) = (0, None, Value::Nil, None, None);
     parser.expect_byte(b'{')?;
     while !parser.take_byte(b'}') {
-        let name = parser.parse_string()?.to_ascii_lowercase();
+        let name = parser.parse_string()?.to_string();
         parser.expect_byte(b':')?;
-        match name.as_str() {
+        match name.to_ascii_lowercase().as_str() {
             "clientid" | "client_id" => client = parser.parse_integer("the number of a client")?,
             "input" => input = Some(parser.parse_value()?),
             "output" => output = parser.parse_value()?,
             "call" => call = Some(parser.parse_integer("a time in whole nanoseconds")?),
             "return" => ret = Some(parser.parse_integer("a time in whole nanoseconds")?),
-            _ => parser.skip_value()?,
+            _ => {
+                parser.skip_value()?;
+                ignored_fields.insert(name);
+            }
         }
         if !parser.take_byte(b',') && parser.peek() != Some(b'}') {
             return parser.reject_next("`,` or `}`");
@@ -79,27 +100,109 @@ fn parse_operation(parser: &mut JsonParser<'_>, place: FilePosition) -> ParseRes
     let Value::Map(input) = &input else {
         return expected("an `Input` such as {\"Op\": 0, \"Key\": \"x\", \"Value\": \"\"}");
     };
-    let f = match find_json_field(input, &["op", "type", "kind", "f"]) {
+    let f = match find_json_field(input, FUNCTION_FIELDS) {
         Some(Value::Int(0)) => Function::Get,
         Some(Value::Int(1)) => Function::Put,
         Some(Value::Int(2)) => Function::Append,
         Some(Value::Text(name)) => Function::parse(&name.to_ascii_lowercase()),
         _ => return expected("an `Op` in `Input`: a name, or 0 for get, 1 for put, 2 for append"),
     };
-    let value = |map: &Map| find_json_field(map, &["value", "val", "arg"]).cloned().unwrap_or_default();
-    let output = if let Value::Map(output) = &output { value(output) } else { output };
-    let without_empty = |value: Value| if f.is_read() && value == "".into() { Value::Nil } else { value };
+
+    let value = |map: &Map| find_json_field(map, VALUE_FIELDS).cloned().unwrap_or_default();
+    add_ignored_fields("Input", input, &[FUNCTION_FIELDS, &["key"], VALUE_FIELDS], ignored_fields);
+    let mut error = None;
+    if let Value::Map(fields) = &output {
+        add_ignored_fields(
+            "Output",
+            fields,
+            &[VALUE_FIELDS, &["err"], &["error"], &["unknown"], &["ok"]],
+            ignored_fields,
+        );
+        error = find_output_error(fields, &f);
+        output = value(fields);
+    }
+    if error.is_some() || output == "".into() {
+        output = Value::Nil;
+    }
+
     let client = u64::try_from(client).unwrap_or_default();
     let key = find_json_field(input, &["key"]).cloned();
-    let [input, output] = [value(input), output].map(without_empty);
-    Ok(PorcupineOperation { place, client, key, input, output, call, ret, f })
+    // Go writes the unused `Value` of a get, too.
+    let input = if f.is_read() { Value::Nil } else { value(input) };
+    Ok(PorcupineOperation { place, client, key, input, output, error, call, ret, f })
 }
 
 fn find_json_field<'m>(map: &'m Map, names: &[&str]) -> Option<&'m Value> {
+    find_json_entry(map, names).map(|(_, value)| value)
+}
+
+/// Returns the name as the file spells it, and the value.
+fn find_json_entry<'m>(map: &'m Map, names: &[&str]) -> Option<(&'m str, &'m Value)> {
     names.iter().find_map(|name| {
-        let is_named = |key: &Value| matches!(key, Value::Text(key) if key.eq_ignore_ascii_case(name));
-        map.iter().find(|(key, _)| is_named(key)).map(|(_, value)| value)
+        map.iter().find_map(|(key, value)| match key {
+            Value::Text(key) if key.eq_ignore_ascii_case(name) => Some((key.as_str(), value)),
+            _ => None,
+        })
     })
+}
+
+/// Each entry of `read` lists the alternative names of one field.
+fn add_ignored_fields(parent: &str, map: &Map, read: &[&[&str]], ignored: &mut BTreeSet<String>) {
+    let read: Vec<&str> = read.iter().filter_map(|names| Some(find_json_entry(map, names)?.0)).collect();
+    for (name, _) in map.iter() {
+        if let Value::Text(name) = name
+            && !read.contains(&name.as_str())
+        {
+            ignored.insert(format!("{parent}.{name}"));
+        }
+    }
+}
+
+struct OutputError {
+    /// The field with its value, such as `Err "ErrVersion"`.
+    text: String,
+    outcome: Kind,
+}
+
+/// Parts of error names, in lower case and without separators.
+const UNKNOWN_OUTCOME: &[&str] = &["maybe", "timeout", "timedout", "deadline", "unknown", "indeterminate"];
+const MISSING_KEY: &[&str] = &["nokey", "nosuchkey", "keynotfound"];
+const REFUSAL: &[&str] =
+    &["errversion", "mismatch", "conflict", "precondition", "refused", "rejected", "denied", "wronggroup"];
+
+fn find_output_error(output: &Map, f: &Function) -> Option<OutputError> {
+    let create = |(name, value): (&str, &Value), outcome| OutputError {
+        text: format!("{name} {}", value.to_short_text()),
+        outcome,
+    };
+    let find_flag =
+        |name, flag| find_json_entry(output, &[name]).filter(|(_, one)| **one == Value::Bool(flag));
+
+    if let Some(unknown) = find_flag("unknown", true) {
+        return Some(create(unknown, Kind::Info));
+    }
+    let mut errors = ["err", "error"].into_iter().filter_map(|name| find_json_entry(output, &[name]));
+    let error = errors.find_map(|entry| Some(create(entry, classify_error(entry.1, f)?)));
+    error.or_else(|| find_flag("ok", false).map(|refusal| create(refusal, Kind::Fail)))
+}
+
+/// Returns `None` for a value that means success.
+fn classify_error(error: &Value, f: &Function) -> Option<Kind> {
+    let name = match error {
+        Value::Nil | Value::Bool(false) | Value::Int(0) => return None,
+        Value::Text(name) => name.to_ascii_lowercase().replace([' ', '_', '-'], ""),
+        _ => return Some(Kind::Info),
+    };
+    let contains_any = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
+
+    match name.as_str() {
+        "" | "ok" | "success" | "<nil>" => None,
+        _ if contains_any(UNKNOWN_OUTCOME) => Some(Kind::Info),
+        // A get of a missing key succeeds and returns nil.
+        _ if contains_any(MISSING_KEY) && f.is_read() => Some(Kind::Ok),
+        _ if contains_any(MISSING_KEY) || contains_any(REFUSAL) => Some(Kind::Fail),
+        _ => Some(Kind::Info),
+    }
 }
 
 fn convert_operations_to_history(mut operations: Vec<PorcupineOperation>) -> Result<History, HistoryError> {
@@ -109,7 +212,7 @@ fn convert_operations_to_history(mut operations: Vec<PorcupineOperation>) -> Res
     let mut history = History::new(Vec::with_capacity(2 * operations.len()));
     let mut next = operations.iter().map(|operation| operation.client + 1).max().unwrap_or(0);
     let mut busy_until: HashTable<u64, i64> = HashTable::new();
-    for PorcupineOperation { place, client, f, key, input, output, call, ret } in operations {
+    for PorcupineOperation { place, client, f, key, input, output, error, call, ret } in operations {
         // A process has at most one open operation, so concurrent operations need different processes.
         let mut process = client;
         if busy_until.get(&client).is_some_and(|&until| until > call) {
@@ -123,8 +226,12 @@ fn convert_operations_to_history(mut operations: Vec<PorcupineOperation>) -> Res
             history.push(place, None, Event { process, kind, f: f.clone(), key: key.clone(), value, time });
         };
         push(Kind::Invoke, input, call);
-        if ret != NEVER {
-            push(Kind::Ok, result, ret);
+        if ret == NEVER {
+            continue;
+        }
+        push(error.as_ref().map_or(Kind::Ok, |error| error.outcome), result, ret);
+        if let Some(OutputError { text, outcome }) = error {
+            *history.remarks.errors.entry((text, outcome)).or_default() += 1;
         }
     }
     sort_events_by_time(history)
