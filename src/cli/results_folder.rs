@@ -15,7 +15,7 @@ use super::run_options::{SeedRange, Shard};
 use super::sweep::SweepScenario;
 use crate::base::ForkedSeed;
 use crate::history::write_jsonl;
-use crate::report::{self, FileBatch, FileError, RunResults, lock_folder, write_operations};
+use crate::report::{self, FileBatch, FileError, RunResults, lock_folder, write_operations_with_shards};
 use crate::run::{create_scenario_for_seed, to_toml};
 use crate::scenario::Scenario;
 use crate::sweep::MEMORY_LIMIT_HINT;
@@ -242,7 +242,9 @@ pub(super) fn write_run_files(
     };
     draft.write(RESULTS, |file| writeln!(file, "{}", serde_json::to_string_pretty(&results)?))?;
     draft.write(HISTORY, |file| write_jsonl(&outcome.history, file))?;
-    draft.write(OPERATIONS, |file| write_operations(&outcome.history, operations, file))?;
+    draft.write(OPERATIONS, |file| {
+        write_operations_with_shards(&outcome.history, operations, &outcome.shards, file)
+    })?;
     if scenario.swarm.is_some() {
         let text =
             to_toml(&create_scenario_for_seed(&scenario.with_forks(&outcome.forked_seed()), outcome.seed));

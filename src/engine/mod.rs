@@ -19,6 +19,7 @@ mod core;
 mod counters;
 mod event;
 mod faults;
+mod final_state;
 mod host;
 mod injections;
 mod node;

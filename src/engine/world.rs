@@ -81,6 +81,18 @@ pub(crate) struct NodeConfig<C> {
     pub(crate) config: C,
 }
 
+/// Returns the configuration of `node` if it starts at the time `now`.
+pub(super) fn select_config<'a, C>(
+    default: &'a C,
+    all: &'a [NodeConfig<C>],
+    node: NodeId,
+    now: SimTime,
+) -> &'a C {
+    let applies =
+        |own: &&NodeConfig<C>| own.since <= now && (own.nodes.is_empty() || own.nodes.contains(&node));
+    all.iter().rfind(applies).map_or(default, |own| &own.config)
+}
+
 /// Simulates a cluster and its clients. A clone continues with the same random draws.
 #[derive(Debug)]
 pub struct World<P: Process, C = NoClient> {
@@ -404,10 +416,7 @@ impl<P: Process, C> World<P, C> {
         state.flags.writes_need_sync = has_slow_syncs || has_disk_fault;
         state.incarnation += 1;
         observer.on_happening(self.core.now, &Happening::Started { node, incarnation });
-        let applies = |own: &&NodeConfig<_>| {
-            own.since <= self.core.now && (own.nodes.is_empty() || own.nodes.contains(&node))
-        };
-        let config = self.node_configs.iter().rfind(applies).map_or(&*self.config, |own| &own.config);
+        let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
         let mut host = NodeOutputHandler { core: &mut self.core, observer, node };
         self.processes[node.index()] = Some(P::start(config, boot, &mut host));
         self.flush_disk_writes(node, observer);

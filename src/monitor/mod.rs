@@ -22,6 +22,7 @@ mod state_machines;
 pub use elections::{Election, ProtocolEvents};
 pub use log::{LogEvent, LogMonitors, Role};
 pub use primary_secondary::{AcknowledgementMode, PrimarySecondaryEvent, PrimarySecondaryMonitors};
+pub(crate) use registers::WriteLog;
 pub use registers::{Incarnation, RegisterEvent, RegisterMonitors, Tag};
 pub use roles::RoleMonitors;
 pub use slots::{SlotEvent, SlotMonitors};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::{Arc, Mutex};
 
 use super::{Monitor, Violations, ensure};
 use crate::base::keys::CheckSpec;
@@ -105,7 +106,11 @@ pub struct RegisterMonitors {
     /// For each key, `answered` has the highest tag that a client has read or written.
     answered: BTreeMap<u32, Tag>,
     violations: Violations,
+    write_log: Option<WriteLog>,
 }
+
+/// The `Tagged` and `Holds` events of a run.
+pub(crate) type WriteLog = Arc<Mutex<Vec<RegisterEvent>>>;
 
 #[derive(Clone, Default, Debug)]
 struct ReplicaTags {
@@ -121,6 +126,11 @@ impl RegisterMonitors {
         let (write_quorum, replicas) = (write_quorum as usize, vec![ReplicaTags::default(); nodes as usize]);
         let violations = Violations::new(Self::CHECKS);
         RegisterMonitors { write_quorum, replicas, violations, ..RegisterMonitors::default() }
+    }
+
+    /// Replicas keep only the latest value, so only the log shows which values this value has superseded.
+    pub(crate) fn with_write_log(self, log: WriteLog) -> Self {
+        RegisterMonitors { write_log: Some(log), ..self }
     }
 
     fn on_value_stored(&mut self, at: SimTime, node: NodeId, (key, tag): (u32, Tag), new: u64) {
@@ -165,6 +175,12 @@ impl RegisterMonitors {
 
 impl Monitor<RegisterEvent> for RegisterMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &RegisterEvent) {
+        if let (Some(log), RegisterEvent::Tagged { .. } | RegisterEvent::Holds { .. }) =
+            (&self.write_log, event)
+        {
+            log.lock().expect("a run has one thread").push(*event);
+        }
+
         match *event {
             RegisterEvent::Started => self.replicas[node.index()].recovered = Some(BTreeMap::new()),
             RegisterEvent::Blank => self.replicas[node.index()].has_lost_disk = true,

@@ -12,6 +12,7 @@ mod abstract_state;
 mod client;
 mod context;
 mod decisions;
+mod lineage;
 mod quorum;
 mod roles;
 mod scope;
@@ -25,6 +26,7 @@ pub use client::{Client, ClientContext, ClientHost, ClientTimer, NoClient, Reque
 pub use context::{Context, ProcessHost, Random, SendTiming};
 pub use decisions::RandomDrawId;
 pub(crate) use decisions::RandomDraws;
+pub use lineage::{FinalState, Lineage};
 pub use quorum::Quorum;
 pub(crate) use quorum::{MAX_NAMED, format_node_list};
 pub use roles::{Call, Either, FirstRoleClient, RoleConfig, TwoRoles};

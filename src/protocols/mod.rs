@@ -21,6 +21,7 @@ mod raft_supervisors;
 mod setting_problems;
 mod shard_groups;
 pub mod sharded;
+mod surviving_state;
 
 use crate::base::keys::VariedValue;
 use crate::concat_slices;

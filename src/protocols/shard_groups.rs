@@ -37,7 +37,7 @@ impl GroupProtocols for ShippedGroups {
     const VOTE_BYTES: u64 = raft::VOTE_BYTES;
 }
 
-impl<S: StateMachine> GroupProtocol<S> for Raft<S> {
+impl<S: StateMachine + 'static> GroupProtocol<S> for Raft<S> {
     type Monitor = LogMonitors;
 
     fn create_config(config: &Config) -> RaftConfig {
@@ -91,7 +91,7 @@ impl<S: StateMachine> GroupProtocol<S> for Raft<S> {
     }
 }
 
-impl<S: StateMachine> GroupProtocol<S> for MultiPaxos<S> {
+impl<S: StateMachine + 'static> GroupProtocol<S> for MultiPaxos<S> {
     type Monitor = SlotMonitors;
 
     fn create_config(config: &Config) -> MultiPaxosConfig {
@@ -135,7 +135,7 @@ impl<S: StateMachine> GroupProtocol<S> for MultiPaxos<S> {
 }
 
 /// Each server hosts a replica and a supervisor. Writes need a majority of the replicas in the in-sync set.
-impl<S: StateMachine> GroupProtocol<S> for PrimarySecondary<Replica<S>, Raft> {
+impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>, Raft> {
     type Monitor = PrimarySecondaryMonitors;
 
     const MEMBERS_PER_SERVER: u32 = 2;

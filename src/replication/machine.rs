@@ -3,31 +3,39 @@
 use super::{LogRequest, LogResponse, StateMachine, payload_sizes};
 use crate::base::{HashTable, debug_as_number, mix_bits};
 use crate::history::Value;
-use crate::process::Payload;
+use crate::process::{Lineage, Payload};
 
 #[derive(Clone, Debug)]
 pub struct KvMachine {
     store: HashTable<u32, i64>,
-    /// The digest is the sum of the hashes of all key-value pairs. Only monitors use the digest.
-    digest: Option<u64>,
+    /// `None` in a run without monitors.
+    evidence: Option<Evidence>,
     pub sessions: ClientSessions,
+}
+
+/// What only the checks of a run use.
+#[derive(Clone, Default, Debug)]
+struct Evidence {
+    /// The sum of the hashes of all key-value pairs.
+    digest: u64,
+    lineage: Lineage,
 }
 
 impl KvMachine {
     pub fn new(max_sessions: usize, has_digest: bool) -> Self {
         let sessions = ClientSessions::new(max_sessions, has_digest);
-        KvMachine { store: HashTable::new(), digest: has_digest.then_some(0), sessions }
+        KvMachine { store: HashTable::new(), evidence: has_digest.then(Evidence::default), sessions }
     }
 
     /// Returns no response if the client has already sent a later command.
     pub fn apply(&mut self, command: &KvCommand) -> Option<KvResponse> {
-        let KvMachine { store, digest, sessions } = self;
-        sessions.apply_once(command, || execute(store, digest, command.op))
+        let KvMachine { store, evidence, sessions } = self;
+        sessions.apply_once(command, || execute(store, evidence, command.op))
     }
 
     /// Applies an operation again at each retry, because `execute` uses no session.
     pub fn execute(&mut self, op: KvOp) -> KvAnswer {
-        execute(&mut self.store, &mut self.digest, op)
+        execute(&mut self.store, &mut self.evidence, op)
     }
 
     pub fn read(&self, key: u32) -> KvAnswer {
@@ -39,7 +47,12 @@ impl KvMachine {
     }
 
     pub fn digest(&self) -> u64 {
-        self.digest.unwrap_or(0) ^ self.sessions.digest().rotate_left(32)
+        self.evidence.as_ref().map_or(0, |evidence| evidence.digest) ^ self.sessions.digest().rotate_left(32)
+    }
+
+    /// Returns the writes that led to this state, or `None` if the machine has no digest.
+    pub fn lineage(&self) -> Option<&Lineage> {
+        self.evidence.as_ref().map(|evidence| &evidence.lineage)
     }
 
     pub fn size(&self) -> u64 {
@@ -88,14 +101,15 @@ impl StateMachine for KvMachine {
     }
 }
 
-fn execute(store: &mut HashTable<u32, i64>, digest: &mut Option<u64>, op: KvOp) -> KvAnswer {
+fn execute(store: &mut HashTable<u32, i64>, evidence: &mut Option<Evidence>, op: KvOp) -> KvAnswer {
     match op {
         KvOp::Read { key } => KvAnswer::Value(store.get(&key).copied()),
         KvOp::Cas { key, old, .. } if store.get(&key) != Some(&old) => KvAnswer::CasFailed,
         KvOp::Create { key, .. } if store.get(&key).is_some() => KvAnswer::CasFailed,
         KvOp::Write { key, value } | KvOp::Cas { key, new: value, .. } | KvOp::Create { key, value } => {
             let before = store.insert(key, value);
-            if let Some(digest) = digest {
+            if let Some(Evidence { digest, lineage }) = evidence {
+                lineage.add_write(key, value);
                 let before = before.map_or(0, |before| hash_key_value_pair(key, before));
                 *digest = digest.wrapping_sub(before).wrapping_add(hash_key_value_pair(key, value));
             }

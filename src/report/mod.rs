@@ -15,7 +15,7 @@ mod timeline;
 pub use files::{
     FileBatch, FileError, PartialFileWriter, lock_folder, remove_abandoned_files, remove_old_files,
 };
-pub use operations::{Latencies, LatencySummary, write_operations};
+pub use operations::{Latencies, LatencySummary, write_operations, write_operations_with_shards};
 pub use results::{Json, RequiredEventResult, RunResults, format_counter_name};
 pub use summary::{format_failed_checks, format_panic_summary, summary};
 pub use table::Table;

@@ -56,10 +56,20 @@ fn calculate_operation_latency(history: &History, operation: &HistoryOperation) 
 }
 
 pub fn write_operations(history: &History, all: &[HistoryOperation], out: &mut impl Write) -> io::Result<()> {
+    write_operations_with_shards(history, all, &[], out)
+}
+
+/// `shards` has the shard of each operation. If the list is empty, the table has no column `shard`.
+pub fn write_operations_with_shards(
+    history: &History,
+    all: &[HistoryOperation],
+    shards: &[u32],
+    out: &mut impl Write,
+) -> io::Result<()> {
     let mut csv = csv::Writer::from_writer(out);
     let names = ["process", "f", "key", "input", "output", "outcome", "invoke_ns", "return_ns", "latency_ms"];
-    csv.write_record(names)?;
-    for operation in all {
+    csv.write_record(names.into_iter().chain(shards.first().map(|_| "shard")))?;
+    for (index, operation) in all.iter().enumerate() {
         let (outcome, latency_ns) = match operation.outcome {
             Completion::Ok => ("ok", calculate_operation_latency(history, operation)),
             Completion::Fail => ("fail", calculate_operation_latency(history, operation)),
@@ -69,7 +79,7 @@ pub fn write_operations(history: &History, all: &[HistoryOperation], out: &mut i
         let output = (operation.outcome == Completion::Ok).then(|| operation.output.to_string());
         // A float would round large latencies.
         let latency_ms = latency_ns.map(|ns| format!("{}.{:06}", ns / 1_000_000, ns % 1_000_000));
-        csv.write_record([
+        let fields = [
             operation.process.to_string(),
             operation.f.to_string(),
             operation.key.as_ref().map(Value::to_string).unwrap_or_default(),
@@ -79,7 +89,8 @@ pub fn write_operations(history: &History, all: &[HistoryOperation], out: &mut i
             time(operation.invoked).unwrap_or_default(),
             operation.returned.and_then(time).unwrap_or_default(),
             latency_ms.unwrap_or_default(),
-        ])?;
+        ];
+        csv.write_record(fields.into_iter().chain(shards.get(index).map(u32::to_string)))?;
     }
     csv.flush()
 }

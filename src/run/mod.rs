@@ -4,6 +4,7 @@
 //! * [`Watcher`] receives the trace of a run, and can stop the run.
 //! * [`unfold`] replaces swarm testing in a scenario with the random faults and settings of one seed.
 
+mod accounts;
 mod cause;
 mod consistency;
 mod convergence;

@@ -1,12 +1,35 @@
 //! Measures the time during which the operations of a shard fail, time out or stall.
+//!
+//! The account uses only the history. It treats reads and writes separately, and each shard by itself. It also
+//! treats the whole cluster as one shard, because clients may rarely ask for any single one of many shards.
+//!
+//! ```text
+//! operations  [ok]  [timeout----]   [timeout----] [stalled--ok] [ok]        [ok]
+//! outage            |-----------------------------------------|
+//! ```
+//!
+//! 1. An operation *waits* from its invocation until it ends, or until a later operation gets an answer. Only
+//!    the waits of unanswered and of stalled operations count.
+//! 2. Each answer ends an outage.
+//! 3. Between two answers, the waits form one outage, together with the pauses between the waits. A long pause
+//!    is time in which no client asked, and ends the outage. A pause is long if it exceeds both one second and
+//!    the time that clients waited between the two answers.
+//! 4. An outage shorter than [`OutageAccount::min_duration`] does not count.
 
-use crate::base::{SimDuration, SimTime};
+use std::collections::BTreeSet;
+
+use crate::base::{HashTable, SimDuration, SimTime};
+use crate::history::{Completion, Function, History, HistoryOperation, Value};
 
 /// The outages of a run, as its clients saw them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OutageAccount {
     /// What the protocol calls a part of its data, such as `shard`. `None` if the data has no parts.
     pub part_name: Option<&'static str>,
+    /// A shorter wait is usual latency.
+    pub min_duration: SimDuration,
+    /// The time of the first answer or of the first fault. Before it, clients wait for the cluster to start.
+    pub since: SimTime,
     /// `None` if clients requested no reads.
     pub reads: Option<OutageSummary>,
     /// `None` if clients requested no writes.
@@ -22,7 +45,8 @@ pub struct OutageSummary {
     pub longest: Option<OutagePeriod>,
     /// True if any outage lasted to the end of the run.
     pub is_ongoing: bool,
-    /// Number of keys that clients asked for.
+    /// Number of keys in the parts that clients asked for during outages, or in all parts if there was no
+    /// outage. The other parts may or may not have been available.
     pub keys: u64,
     /// Number of these keys that belong to a part with an outage.
     pub affected_keys: u64,
@@ -36,4 +60,340 @@ pub struct OutagePeriod {
     pub duration: SimDuration,
     /// If true, the outage lasted to the end of the run, so `duration` is a lower bound.
     pub is_ongoing: bool,
+}
+
+/// Clients may pause for this time between two attempts without ending an outage.
+const MIN_LONG_PAUSE: SimDuration = SimDuration::from_secs(1);
+
+/// What the account needs to know about a run, besides its history.
+pub(super) struct OutageMeter<'a> {
+    pub(super) part_name: Option<&'static str>,
+    /// The part of each operation. The list is empty if the data has no parts.
+    pub(super) parts: &'a [u32],
+    /// Processes with this or a higher number belong to tools, not to clients.
+    pub(super) first_tool_process: u64,
+    pub(super) min_duration: SimDuration,
+    pub(super) first_fault: Option<SimTime>,
+    /// Clients start no operation of their workload after this time.
+    pub(super) workload_end: SimTime,
+    pub(super) run_end: SimTime,
+}
+
+/// An operation of a client.
+#[derive(Clone, Copy)]
+struct Attempt {
+    part: u32,
+    is_read: bool,
+    invoked: SimTime,
+    ended: SimTime,
+    result: AttemptResult,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AttemptResult {
+    Answered,
+    /// The operation timed out or was refused.
+    Unanswered,
+    /// The run ended first.
+    Pending,
+}
+
+/// A start and an end.
+type Period = (SimTime, SimTime);
+
+impl OutageMeter<'_> {
+    /// `operations` are in the order of their invocations. Returns `None` if clients recorded no operation, or
+    /// no times.
+    pub(super) fn measure(
+        &self,
+        history: &History,
+        operations: &[HistoryOperation],
+    ) -> Option<OutageAccount> {
+        let mut attempts = Vec::with_capacity(operations.len());
+        let mut seen_keys: HashTable<Option<&Value>, ()> = HashTable::new();
+        let mut keys_of_part: HashTable<u32, u64> = HashTable::new();
+        for (index, operation) in operations.iter().enumerate() {
+            if operation.process >= self.first_tool_process {
+                continue;
+            }
+
+            let part = self.parts.get(index).copied().unwrap_or(0);
+            attempts.push(self.describe_attempt(history, operation, part)?);
+            if seen_keys.insert(operation.key.as_ref(), ()).is_none() {
+                *keys_of_part.get_or_insert_with(part, || 0) += 1;
+            }
+        }
+        attempts.first()?;
+
+        let first_answer = attempts.iter().filter_map(Attempt::find_time_of_answer).min();
+        let since = first_answer.map_or(SimTime::ZERO, |at| at.min(self.first_fault.unwrap_or(at)));
+        let (reads, writes): (Vec<Attempt>, Vec<Attempt>) = attempts.iter().partition(|one| one.is_read);
+        let summarize = |attempts: Vec<Attempt>| {
+            let all_keys = seen_keys.len() as u64;
+            (!attempts.is_empty()).then(|| self.summarize(attempts, since, &keys_of_part, all_keys))
+        };
+        Some(OutageAccount {
+            part_name: self.part_name,
+            min_duration: self.min_duration,
+            since,
+            reads: summarize(reads),
+            writes: summarize(writes),
+        })
+    }
+
+    fn describe_attempt(
+        &self,
+        history: &History,
+        operation: &HistoryOperation,
+        part: u32,
+    ) -> Option<Attempt> {
+        // A compare-and-set or an attempt to take a lock can fail although the cluster works.
+        let cannot_fail =
+            matches!(operation.f, Function::Read | Function::Write | Function::Get | Function::Put);
+        let result = match operation.outcome {
+            _ if operation.returned.is_none() => AttemptResult::Pending,
+            Completion::Info => AttemptResult::Unanswered,
+            Completion::Fail if cannot_fail => AttemptResult::Unanswered,
+            Completion::Ok | Completion::Fail => AttemptResult::Answered,
+        };
+
+        let invoked = history.events[operation.invoked].time?;
+        let ended = operation.returned.map_or(Some(self.run_end), |event| history.events[event].time)?;
+        Some(Attempt { part, is_read: operation.f.is_read(), invoked, ended, result })
+    }
+
+    fn summarize(
+        &self,
+        mut attempts: Vec<Attempt>,
+        since: SimTime,
+        keys_of_part: &HashTable<u32, u64>,
+        all_keys: u64,
+    ) -> OutageSummary {
+        let of_cluster = self.find_outages(&attempts, since, None);
+        let mut of_parts = Vec::new();
+        if self.part_name.is_some() {
+            // The sort is stable, so the attempts of each part stay in the order of their invocations.
+            attempts.sort_by_key(|attempt| attempt.part);
+            for own in attempts.chunk_by(|one, other| one.part == other.part) {
+                of_parts.extend(self.find_outages(own, since, Some(own[0].part)));
+            }
+        }
+
+        // Of equally long outages, the first one that names a part is reported.
+        let all = || of_parts.iter().chain(&of_cluster);
+        let Some(longest) = all().rev().max_by_key(|outage| outage.duration).copied() else {
+            return OutageSummary { keys: all_keys, ..OutageSummary::default() };
+        };
+
+        let during_outages = merge_periods(all().map(OutagePeriod::as_period).collect());
+        let mut affected: BTreeSet<u32> = of_parts.iter().filter_map(|outage| outage.part).collect();
+        if affected.is_empty() {
+            let waiting = attempts.iter().filter(|attempt| self.is_delayed(attempt));
+            let waiting = waiting.filter(|one| overlaps(&during_outages, (one.invoked, one.ended)));
+            affected.extend(waiting.map(|attempt| attempt.part));
+        }
+        let asked = attempts.iter().filter(|one| overlaps(&during_outages, (one.invoked, one.invoked)));
+        let asked: BTreeSet<u32> =
+            asked.map(|attempt| attempt.part).chain(affected.iter().copied()).collect();
+
+        let count_keys = |parts: &BTreeSet<u32>| parts.iter().filter_map(|part| keys_of_part.get(part)).sum();
+        OutageSummary {
+            count: if of_parts.is_empty() { of_cluster.len() } else { of_parts.len() } as u64,
+            longest: Some(longest),
+            is_ongoing: all().any(|outage| outage.is_ongoing),
+            keys: count_keys(&asked),
+            affected_keys: count_keys(&affected),
+        }
+    }
+
+    fn is_delayed(&self, attempt: &Attempt) -> bool {
+        attempt.result == AttemptResult::Unanswered
+            || attempt.ended.since(attempt.invoked) >= self.min_duration
+    }
+
+    /// `attempts` are in the order of their invocations.
+    fn find_outages(&self, attempts: &[Attempt], since: SimTime, part: Option<u32>) -> Vec<OutagePeriod> {
+        let waits = self.find_waits(attempts, since);
+        if waits.is_empty() {
+            return Vec::new();
+        }
+
+        let mut answers: Vec<SimTime> = attempts.iter().filter_map(Attempt::find_time_of_answer).collect();
+        answers.sort_unstable();
+        let pieces = split_at_answers(&waits, &answers);
+
+        let mut outages = Vec::new();
+        for streak in pieces.chunk_by(|one, other| one.0 == other.0) {
+            let waited =
+                streak.iter().fold(SimDuration::ZERO, |sum, (_, (start, end))| sum + end.since(*start));
+            let max_pause = waited.max(MIN_LONG_PAUSE);
+            let is_after_last_answer = streak[0].0 == answers.len();
+
+            for waits in streak.chunk_by(|(_, (_, end)), (_, (start, _))| start.since(*end) <= max_pause) {
+                let (_, (start, _)) = waits[0];
+                let (_, (_, end)) = waits[waits.len() - 1];
+                let is_last = streak[streak.len() - 1].1.1 == end;
+                let reaches_end = self.workload_end.min(self.run_end).since(end) <= max_pause;
+                let is_ongoing = is_after_last_answer && is_last && reaches_end;
+                outages.push(OutagePeriod { part, start, duration: end.since(start), is_ongoing });
+            }
+        }
+        outages.retain(|outage| outage.duration >= self.min_duration);
+        outages
+    }
+
+    /// Returns the disjoint periods in which a delayed operation waited.
+    fn find_waits(&self, attempts: &[Attempt], since: SimTime) -> Vec<Period> {
+        let mut waits = Vec::new();
+        let mut next_answer = SimTime::MAX;
+        for attempt in attempts.iter().rev() {
+            next_answer = next_answer.min(attempt.find_time_of_answer().unwrap_or(SimTime::MAX));
+            let start = attempt.invoked.max(since);
+            let end = attempt.ended.min(next_answer);
+            if self.is_delayed(attempt) && start < end {
+                waits.push((start, end));
+            }
+        }
+        merge_periods(waits)
+    }
+}
+
+impl Attempt {
+    fn find_time_of_answer(&self) -> Option<SimTime> {
+        (self.result == AttemptResult::Answered).then_some(self.ended)
+    }
+}
+
+impl OutagePeriod {
+    fn as_period(&self) -> Period {
+        (self.start, self.start + self.duration)
+    }
+}
+
+/// Returns sorted, disjoint periods that cover the same time.
+fn merge_periods(mut periods: Vec<Period>) -> Vec<Period> {
+    periods.sort_unstable();
+    periods.dedup_by(|later, earlier| {
+        let is_joined = later.0 <= earlier.1;
+        if is_joined {
+            earlier.1 = earlier.1.max(later.1);
+        }
+        is_joined
+    });
+    periods
+}
+
+/// `periods` are sorted and disjoint.
+fn overlaps(periods: &[Period], (start, end): Period) -> bool {
+    let next = periods.partition_point(|period| period.1 <= start);
+    periods.get(next).is_some_and(|period| period.0 <= end)
+}
+
+/// Cuts the waits at each answer. Returns each piece with the number of answers up to its start.
+fn split_at_answers(waits: &[Period], answers: &[SimTime]) -> Vec<(usize, Period)> {
+    let mut pieces = Vec::new();
+    for &(mut start, end) in waits {
+        while start < end {
+            let earlier_answers = answers.partition_point(|answer| *answer <= start);
+            let cut = answers.get(earlier_answers).map_or(end, |answer| end.min(*answer));
+            pieces.push((earlier_answers, (start, cut)));
+            start = cut;
+        }
+    }
+    pieces
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::{Event, Kind};
+
+    fn at(ms: u64) -> SimTime {
+        SimTime::ZERO + SimDuration::from_ms(ms)
+    }
+
+    /// Each write has a key, which is also its shard, a start and an end in milliseconds, and an outcome.
+    fn measure(writes: &[(u32, u64, u64, Kind)], end: u64) -> OutageSummary {
+        let mut events = Vec::new();
+        for (process, &(key, start, end, outcome)) in (0..).zip(writes) {
+            for (kind, ms) in [(Kind::Invoke, start), (outcome, end)] {
+                let key = Some(Value::Int(key.into()));
+                events.push(Event {
+                    process,
+                    kind,
+                    f: Function::Write,
+                    key,
+                    value: Value::Nil,
+                    time: Some(at(ms)),
+                });
+            }
+        }
+        events.sort_by_key(|event| event.time);
+        let history = History::new(events);
+        let operations = history.operations().unwrap();
+
+        let meter = OutageMeter {
+            part_name: Some("shard"),
+            parts: &operations.iter().map(|one| writes[one.process as usize].0).collect::<Vec<_>>(),
+            first_tool_process: u64::MAX,
+            min_duration: SimDuration::from_ms(100),
+            first_fault: None,
+            workload_end: at(end),
+            run_end: at(end),
+        };
+        meter.measure(&history, &operations).unwrap().writes.unwrap()
+    }
+
+    fn longest_ms(summary: OutageSummary) -> Option<u64> {
+        summary.longest.map(|outage| outage.duration.as_ns() / 1_000_000)
+    }
+
+    #[test]
+    fn time_without_requests_is_no_outage() {
+        let one_crash = [(0, 0, 5, Kind::Ok), (0, 1_000, 2_000, Kind::Info), (0, 55_000, 55_005, Kind::Ok)];
+        assert_eq!(longest_ms(measure(&one_crash, 60_000)), Some(1_000));
+
+        let two_crashes =
+            [(0, 0, 5, Kind::Ok), (0, 1_000, 2_000, Kind::Info), (0, 9_000, 10_000, Kind::Info)];
+        let summary = measure(&two_crashes, 60_000);
+        assert_eq!((longest_ms(summary), summary.count, summary.is_ongoing), (Some(1_000), 2, false));
+    }
+
+    #[test]
+    fn answers_of_other_shards_do_not_hide_a_dead_shard() {
+        let mut writes = vec![(0, 0, 5, Kind::Ok)];
+        for start in (1_000..20_000).step_by(2_000) {
+            writes.push((0, start, start + 500, Kind::Info));
+            writes.extend((1..10).map(|key| (key, start + 10, start + 20, Kind::Ok)));
+        }
+
+        let summary = measure(&writes, 20_000);
+        let duration = SimDuration::from_ms(18_500);
+        assert_eq!(
+            summary.longest,
+            Some(OutagePeriod { part: Some(0), start: at(1_000), duration, is_ongoing: true })
+        );
+        assert_eq!((summary.count, summary.affected_keys, summary.keys), (1, 1, 10));
+    }
+
+    #[test]
+    fn one_stuck_client_is_no_outage_while_others_get_answers() {
+        let mut writes = vec![(0, 0, 5, Kind::Ok), (0, 1_000, 5_000, Kind::Info)];
+        writes.extend((1_010..5_000).step_by(500).map(|start| (0, start, start + 5, Kind::Ok)));
+        assert_eq!(measure(&writes, 6_000), OutageSummary { keys: 1, ..OutageSummary::default() });
+    }
+
+    #[test]
+    fn quick_refusals_form_an_outage() {
+        let mut writes = vec![(0, 0, 5, Kind::Ok), (0, 4_000, 4_005, Kind::Ok)];
+        writes.extend((1_000..=3_000).step_by(200).map(|start| (0, start, start + 1, Kind::Fail)));
+        assert_eq!(longest_ms(measure(&writes, 6_000)), Some(2_001));
+    }
+
+    #[test]
+    fn start_of_the_cluster_is_an_outage_only_if_it_never_ends() {
+        assert_eq!(longest_ms(measure(&[(0, 0, 900, Kind::Ok)], 1_000)), None);
+        let summary = measure(&[(0, 0, 900, Kind::Info)], 1_000);
+        assert_eq!((longest_ms(summary), summary.is_ongoing), (Some(900), true));
+    }
 }

@@ -48,6 +48,8 @@ pub struct Outcome {
     pub losses: Option<LossAccount>,
     /// `None` if clients requested no operation.
     pub outages: Option<OutageAccount>,
+    /// The shard of each operation of the history. The list is empty if the protocol has no shards.
+    pub shards: Vec<u32>,
     /// The list is empty unless [`Scenario::records_states`] is true.
     pub states: Vec<ReachedState>,
     /// The log is empty unless [`Scenario::records_injections`] is true.
@@ -130,7 +132,7 @@ pub struct MeasurementResult<T> {
 pub struct WriteLosses {
     /// Compare-and-sets count as writes.
     pub acknowledged: u64,
-    /// A lost write was acknowledged, but later reads do not return its value.
+    /// See [`LossAccount`].
     pub lost: u64,
     /// An unread write was acknowledged, but clients did not read its key afterwards.
     pub unread: u64,
@@ -157,12 +159,25 @@ pub struct ReadStaleness {
 
 impl Measures {
     pub fn new(scenario: &Scenario, history: &History, case: &CheckInput, model: &SelectedModel) -> Self {
+        Measures::with_losses(scenario, history, case, model, None)
+    }
+
+    /// Takes the lost writes and the dirty reads from `losses`, because the last reads can hide or feign a loss.
+    pub fn with_losses(
+        scenario: &Scenario,
+        history: &History,
+        case: &CheckInput,
+        model: &SelectedModel,
+        losses: Option<LossAccount>,
+    ) -> Self {
         let (all, spec) = (case.operations(), || model.specification.as_ref().map_err(String::clone));
         let is_requested = |measure| scenario.measures.contains(&measure);
         Measures {
             durability: is_requested(Measure::Durability).then(|| {
                 let found = spec().and_then(|spec| Durability::of(all, spec));
-                found.map_or_else(MeasurementResult::without_value, summarize_write_losses)
+                found.map_or_else(MeasurementResult::without_value, |found| {
+                    summarize_write_losses(found, losses)
+                })
             }),
             staleness: is_requested(Measure::Staleness).then(|| {
                 let found = spec().and_then(|spec| Staleness::of(history, all, spec));
@@ -198,19 +213,26 @@ fn add_note_about_unexplained_reads(note: Option<String>, unexplained: u64) -> O
     (!notes.is_empty()).then(|| notes.join("; "))
 }
 
-fn summarize_write_losses(found: Durability) -> MeasurementResult<WriteLosses> {
+fn summarize_write_losses(found: Durability, account: Option<LossAccount>) -> MeasurementResult<WriteLosses> {
     let count = |list: &[usize]| list.len() as u64;
     let losses = WriteLosses {
         acknowledged: found.acknowledged,
-        lost: count(&found.lost),
+        lost: account.map_or(count(&found.lost), |account| account.lost),
         unread: count(&found.unread),
-        dirty_reads: count(&found.dirty),
+        dirty_reads: account.map_or(count(&found.dirty), |account| account.dirty_reads),
         resurrected: count(&found.resurrected),
         failed_seen: count(&found.failed_seen),
     };
-    let note = if found.reads == 0 { Some("no later read covers the writes".to_owned()) } else { found.note };
+
+    let is_exact = account.is_some_and(|account| account.is_exact);
+    let note = match account {
+        _ if is_exact => None,
+        _ if found.reads == 0 => Some("no later read covers the writes".to_owned()),
+        Some(_) => Some("lost writes and dirty reads are lower bounds from the history".to_owned()),
+        None => found.note,
+    };
     let note = add_note_about_unexplained_reads(note, found.unexpected.len() as u64);
-    MeasurementResult { found: (found.reads > 0).then_some(losses), note }
+    MeasurementResult { found: (is_exact || found.reads > 0).then_some(losses), note }
 }
 
 fn summarize_read_staleness(found: Staleness) -> MeasurementResult<ReadStaleness> {
@@ -249,7 +271,7 @@ mod tests {
         let model = Specification::new(ModelName::CasRegister, Value::Nil);
         (
             Durability::of(&all, &model)
-                .map_or_else(MeasurementResult::without_value, summarize_write_losses),
+                .map_or_else(MeasurementResult::without_value, |found| summarize_write_losses(found, None)),
             Staleness::of(&history, &all, &model)
                 .map_or_else(MeasurementResult::without_value, summarize_read_staleness),
         )

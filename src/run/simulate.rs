@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::accounts::{Accounts, DataDescription, EndedRun, Sharding};
 use super::consistency::{HistoryChecker, expect_valid_history};
 use super::convergence::{compare_replicas, explain_missing_leader};
 use super::event_loop::{RunEnd, execute_run};
@@ -16,7 +17,7 @@ use crate::base::{ClientId, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Model, ModelName, SelectedModel, Verdict};
 use crate::engine::{NodeConfig, World, WorldConfig};
 use crate::monitor::{CONVERGENCE, Monitor};
-use crate::process::{Client, NoClient, Process};
+use crate::process::{Client, FinalState, Lineage, NoClient, Process};
 use crate::scenario::{NodeSettings, Scenario};
 use crate::workload::{CalmWorkload, SECTION as CLIENTS};
 
@@ -37,6 +38,7 @@ struct ClusterSetup<P: Process> {
     node_configs: Vec<NodeConfig<P::Config>>,
     admin: fn(&str) -> Option<P::Admin>,
     max_damaged_disks: Option<u32>,
+    data: DataDescription<P>,
 }
 
 impl<P: Process> fmt::Debug for ClusterSetup<P> {
@@ -54,6 +56,7 @@ impl<P: Process> Simulation<P, NoClient, ()> {
                 node_configs: Vec::new(),
                 admin: |_| None,
                 max_damaged_disks: None,
+                data: DataDescription::default(),
             },
             clients: Vec::new(),
             monitor: (),
@@ -129,13 +132,39 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         Simulation { recovery_time, ..self }
     }
 
+    /// Counts lost writes exactly. At the end of the run, `find` returns the [`Lineage`]s of the data from which
+    /// the cluster would continue. Each acknowledged write that none of them contains is lost. Without this
+    /// function, a run reports only the losses that its history proves.
+    #[must_use]
+    pub fn with_surviving_writes(mut self, find: impl Fn(&FinalState<P>) -> Vec<Lineage> + 'static) -> Self {
+        self.cluster.data.find_survivors = Some(Box::new(find));
+        self
+    }
+
+    /// Measures outages for each shard. `name` is the protocol's word for a shard, such as `partition`. At the end
+    /// of the run, `find` returns the shard of a key.
+    #[must_use]
+    pub fn with_shards(mut self, name: &'static str, find: impl Fn(u32) -> u32 + 'static) -> Self {
+        self.cluster.data.sharding = Some(Sharding { part_name: name, find_part: Box::new(find) });
+        self
+    }
+
+    /// Declares that the processes of the history from the number `first` on belong to tools, such as a restore.
+    /// Their operations neither begin nor end an outage.
+    #[must_use]
+    pub fn with_tool_processes(mut self, first: u64) -> Self {
+        self.cluster.data.first_tool_process = first;
+        self
+    }
+
     /// Runs `scenario` with `seed`, and checks the run. A violation of an invariant ends the run.
     pub fn run(self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome
     where
         C: Client<P>,
         M: Monitor<P::Observation>,
     {
-        let Simulation { cluster, clients, monitor, model, quorum, recovery_time } = self;
+        let Simulation { mut cluster, clients, monitor, model, quorum, recovery_time } = self;
+        let data = std::mem::take(&mut cluster.data);
         let quorum = quorum.unwrap_or(scenario.nodes as usize / 2 + 1);
         let mut world = cluster.create_world(scenario, seed, clients);
         let liveness = LivenessChecker::new(scenario, recovery_time);
@@ -151,7 +180,12 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let RunObserver { monitor, recorder, faults, watcher, impossible, liveness, backlog, states, .. } =
             observer;
         let (operations, history) = (recorder.counts(), recorder.finish());
-        let case = expect_valid_history(history.operations().and_then(|all| model.case(&history, all)));
+        let all = expect_valid_history(history.operations());
+        let first_fault = faults.recorded.first().map(|fault| fault.at);
+        let run =
+            EndedRun { scenario, history: &history, operations: &all, model: &model, first_fault, ended };
+        let Accounts { losses, outages, shards } = data.take_accounts(&world, &run);
+        let case = expect_valid_history(model.case(&history, all));
         let mut final_checks = Vec::new();
         let mut convergence = (Verdict::Unknown, Some("the run ended early".to_owned()), None);
         if is_complete {
@@ -174,7 +208,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let stopped = impossible.zip(Some(ended));
         let (report, history_checks) = checker.check_levels(&scenario.promises, &convergence, stopped);
         let measures = if is_complete {
-            Measures::new(scenario, &history, &case, &model)
+            Measures::with_losses(scenario, &history, &case, &model, losses)
         } else {
             let why = limit.clone().unwrap_or_else(|| format!("by a violation, at {ended}"));
             Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
@@ -206,8 +240,9 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             history,
             report,
             measures,
-            losses: None,
-            outages: None,
+            losses,
+            outages,
+            shards,
             states: states.map(|states| states.reached).unwrap_or_default(),
             injections: world.take_injections(),
         }

@@ -177,11 +177,15 @@ impl<R: Clone> Disk<R> {
 
     /// Returns torn records only once, and then deletes them.
     pub(crate) fn recover_records(&mut self) -> Vec<(JournalId, Vec<Result<R, Damaged>>)> {
-        let read = self.journals.iter().map(|journal| (journal.id, journal.durable.clone())).collect();
+        let read = self.read_durable_records();
         for journal in &mut self.journals {
             journal.durable.retain(|record| !matches!(record, Err(Damaged::Torn)));
         }
         read
+    }
+
+    pub(crate) fn read_durable_records(&self) -> Vec<(JournalId, Vec<Result<R, Damaged>>)> {
+        self.journals.iter().map(|journal| (journal.id, journal.durable.clone())).collect()
     }
 
     fn find_or_create_journal(&mut self, id: JournalId) -> &mut Journal<R> {

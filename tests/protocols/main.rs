@@ -4,7 +4,10 @@
 mod shipped;
 
 mod abd_transcripts;
+mod accounts;
+mod loss_oracle;
 mod multi_paxos_transcripts;
+mod outage_oracle;
 mod partial_partitions;
 mod paxos;
 mod paxos_transcripts;

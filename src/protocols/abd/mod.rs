@@ -20,6 +20,7 @@ pub mod config;
 pub mod message;
 mod node;
 mod protocol;
+mod survivors;
 #[cfg(test)]
 mod tests;
 

@@ -1,11 +1,12 @@
 //! Adds ABD to the list of protocols, and defines the clients of ABD.
 
+use super::survivors::list_surviving_writes;
 use super::{Abd, AbdConfig, AbdRequest, AbdResponse, Message, config};
 use crate::base::keys::{KeyProblem, Settings};
 use crate::base::{Seed, SimDuration, SimTime};
 use crate::check::ModelName;
 use crate::concat_slices;
-use crate::monitor::{Incarnation, RegisterMonitors};
+use crate::monitor::{Incarnation, RegisterMonitors, WriteLog};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
 use crate::workload::{Answer, Operation, Reply, Service, ServiceClient};
@@ -56,10 +57,14 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         let config = read_config(settings);
         config.max_retry_interval() * 4 + scenario.estimate_slow_round_trip() * 8
     });
+    let write_log = WriteLog::default();
     Simulation::<Abd, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(AbdService, &scenario.clients, scenario.nodes))
-        .with_monitor(RegisterMonitors::new(scenario.nodes, config.write_quorum))
+        .with_monitor(
+            RegisterMonitors::new(scenario.nodes, config.write_quorum).with_write_log(write_log.clone()),
+        )
+        .with_surviving_writes(move |state| list_surviving_writes(state, &write_log))
         .with_model_name(ModelName::Register)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.max_quorum_size())

@@ -19,6 +19,13 @@ use crate::workload::{Answer, WorkloadConfig};
 /// Attempt `n` to restore a record adds `n` times this number to the value, because the measures need unique values.
 const RESTORE_MARK: i64 = 1_000_000_000_000;
 
+/// The process numbers of client `c` of `n` are `c + i * n`. In the workload, `i` stays below this number.
+pub(super) const FIRST_TOOL_PROCESS: u64 = 1 << 32;
+
+pub(super) fn find_backed_up_value(restored: i64) -> i64 {
+    restored % RESTORE_MARK
+}
+
 /// The remaining work of the tool, which the run reads at its end.
 #[derive(Default)]
 pub(super) struct BackupProgress {
@@ -130,8 +137,7 @@ impl BackupTool {
 
     fn record(&self, kind: Kind, ctx: &mut ClientCtx) {
         let Some(&Command::Restore { key, value, .. }) = self.commands.front() else { return };
-        // The process numbers of the first client are multiples of the number of clients, and stay below 2^32.
-        let process = ((1 << 32) + self.requests) * self.clients;
+        let process = (FIRST_TOOL_PROCESS + self.requests) * self.clients;
         let (key, value, time) = (Some(Value::Int(key.into())), Value::Int(value), Some(ctx.now()));
         ctx.record(Event { process, kind, f: Function::Write, key, value, time });
     }

@@ -31,6 +31,7 @@ mod record;
 mod roles;
 mod rollback;
 mod storage;
+mod survivors;
 mod transaction;
 mod versions;
 

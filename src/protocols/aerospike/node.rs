@@ -15,6 +15,7 @@ use super::monitor::Event;
 use super::node_set::NodeSet;
 use super::roles::{Planner, Roles};
 use super::storage::{DiskRecord, Storage};
+use super::survivors::Lineages;
 use super::transaction::Transaction;
 use crate::base::{ClientId, Draw, HashTable, NodeId, SimDuration};
 use crate::process::{Boot, BootKind, Context, Process, Quorum, RequestId};
@@ -29,6 +30,7 @@ pub(super) struct Aerospike {
     pub(super) config: Config,
     pub(super) layout: Rc<Layout>,
     pub(super) planner: Rc<Planner>,
+    pub(super) lineages: Lineages,
     incarnation: u64,
     pub(super) tick: u64,
     heartbeats: Heartbeats,
@@ -59,7 +61,7 @@ pub(super) enum Timer {
 }
 
 impl Process for Aerospike {
-    type Config = (Config, Rc<Layout>, Rc<Planner>);
+    type Config = (Config, Rc<Layout>, Rc<Planner>, Lineages);
     type Message = Message;
     type Record = DiskRecord;
     type Request = Request;
@@ -68,7 +70,11 @@ impl Process for Aerospike {
     type Observation = Event;
     type Timer = Timer;
 
-    fn start((config, layout, planner): &Self::Config, boot: Boot<DiskRecord>, ctx: &mut Ctx) -> Self {
+    fn start(
+        (config, layout, planner, lineages): &Self::Config,
+        boot: Boot<DiskRecord>,
+        ctx: &mut Ctx,
+    ) -> Self {
         let (id, incarnation, is_first) = (ctx.id(), boot.incarnation, boot.kind == BootKind::First);
         let cluster = if is_first { Cluster::initial(layout.roster) } else { Cluster::ORPHAN };
         let mut node = Aerospike {
@@ -76,6 +82,7 @@ impl Process for Aerospike {
             config: *config,
             layout: Rc::clone(layout),
             planner: Rc::clone(planner),
+            lineages: lineages.clone(),
             incarnation,
             tick: 0,
             heartbeats: Heartbeats::new(config, id, cluster),

@@ -2,14 +2,17 @@
 
 use std::rc::Rc;
 
+use super::backup::FIRST_TOOL_PROCESS;
 use super::client::{AerospikeClient, MAX_FAILED_POLLS};
 use super::config::{self, Config, ReadModeSc};
+use super::layout::PartitionId;
 use super::layout::{Layout, Racks};
 use super::message::{Admin, MESSAGE_KINDS, STRAGGLERS};
 use super::monitor::{self, AerospikeMonitor};
 use super::node::Aerospike;
 use super::roles::Planner;
 use super::rollback::{Rollbacks, remove_rollbacks};
+use super::survivors::{Lineages, list_surviving_writes};
 use crate::base::keys::{AdminArguments, AdminCommand, KeyProblem, Settings};
 use crate::base::{Seed, SimDuration, SimTime};
 use crate::check::{CheckInput, ConsistencyPromise, ModelName, Register, SelectedModel};
@@ -102,7 +105,8 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let layout = Rc::new(Layout::new(config.nodes, config.replication_factor, racks, keys));
     let (planner, rollbacks) = (Rc::new(Planner::new(&layout)), Rollbacks::default());
     let backup = Rc::default();
-    let configure = |config| (config, Rc::clone(&layout), Rc::clone(&planner));
+    let lineages = Lineages::default();
+    let configure = |config| (config, Rc::clone(&layout), Rc::clone(&planner), lineages.clone());
     let recovery = scenario.find_longest_time(|settings| {
         estimate_recovery_time(&read_config(settings), scenario.clients.timeout)
             + scenario.estimate_slow_round_trip() * 8
@@ -118,6 +122,9 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         })
         .with_max_damaged_disks(config.replication_factor - 1)
         .with_quorum(1)
+        .with_shards("partition", |key| PartitionId::of_key(key).0.into())
+        .with_tool_processes(FIRST_TOOL_PROCESS)
+        .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);
     exclude_rollbacks(scenario, rollbacks.count_recorded(), &mut outcome);
@@ -137,5 +144,11 @@ fn exclude_rollbacks(scenario: &Scenario, rollbacks: u64, outcome: &mut Outcome)
     let history = remove_rollbacks(&outcome.history, scenario.clients.clients.into());
     let case = CheckInput::new(&history, &Register::new(ModelName::CasRegister, Value::Nil));
     let case = case.expect("the history stays well-formed without the rollbacks");
-    outcome.measures = Measures::new(scenario, &history, &case, &SelectedModel::from(ModelName::CasRegister));
+    outcome.measures = Measures::with_losses(
+        scenario,
+        &history,
+        &case,
+        &SelectedModel::from(ModelName::CasRegister),
+        outcome.losses,
+    );
 }

@@ -10,6 +10,7 @@
 
 use std::collections::VecDeque;
 
+use super::backup::find_backed_up_value;
 use super::config::{Bug, CommitLevel, RESEND_TICKS, ReadModeAp, ReadModeSc, RestorePolicy};
 use super::layout::PartitionId;
 use super::message::{
@@ -20,6 +21,7 @@ use super::node::{Aerospike, Ctx};
 use super::node_set::NodeSet;
 use super::record::Record;
 use super::roles::Role;
+use super::survivors::identify_version;
 use crate::base::{NodeId, SimDuration};
 use crate::workload::Answer;
 
@@ -169,6 +171,14 @@ impl Aerospike {
             stored.map_or(ctx.now(), |record| ctx.now().max(record.updated + SimDuration::from_ns(1)));
         let record = Record { value, regime: role.regime, generation, updated, is_replicated: false };
         ctx.observe(Event::Written { key, record, parent: stored });
+        let parent = match command {
+            // A restore brings back the writes up to the backup, and discards the writes that it overwrites.
+            Command::Restore { value, generation, .. } => {
+                Some((key, find_backed_up_value(value), generation))
+            }
+            _ => stored.map(|stored| identify_version(key, stored)),
+        };
+        self.lineages.add_version(key, record, parent);
         if matches!(command, Command::Restore { .. }) {
             let was_deleted = stored.is_some_and(|record| record.is_tombstone());
             ctx.observe(Event::RestoredRecord { key, was_deleted });

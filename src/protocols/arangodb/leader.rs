@@ -68,8 +68,8 @@ struct PendingRequest {
     origin: Origin,
     id: RequestId,
     result: ShardResult,
-    /// The keys that the request wrote, with their previous values.
-    overwritten: Vec<(u32, Option<i64>)>,
+    /// The keys that the request wrote, with their previous documents.
+    overwritten: Vec<(u32, Document)>,
 }
 
 impl Leadership {
@@ -163,7 +163,7 @@ impl Leadership {
             ctx.observe(Event::ServedRead { shard, term: self.plan.term });
             let mut uncommitted = self.pending.iter().flat_map(|pending| &pending.overwritten);
             let value =
-                uncommitted.find(|(written, _)| written == key).map_or(data.read(*key), |(_, old)| *old);
+                uncommitted.find(|(written, _)| written == key).map_or(data.read(*key), |(_, old)| old.value);
             return Some(ShardResult::Done(Answer::Value(value)));
         }
         if self.is_read_only() {
@@ -175,7 +175,7 @@ impl Leadership {
             ctx.observe(Event::ServedRead { shard, term: self.plan.term });
         }
         let written = change.iter().flat_map(|change| &change.documents);
-        let overwritten = written.map(|(key, _)| (*key, data.read(*key))).collect();
+        let overwritten = written.map(|(key, _)| (*key, data.copy_document(*key))).collect();
         if let Some(change) = &change {
             ctx.observe(Event::Accepted { shard, version: self.plan.version, clock: ctx.now() });
             storage.apply(shard, change, ctx);
@@ -197,7 +197,9 @@ impl Leadership {
     fn list_committed_documents(&self, data: &ShardData) -> Documents {
         let mut documents = data.documents.clone();
         for (key, old) in self.pending.iter().rev().flat_map(|pending| &pending.overwritten) {
-            documents.entry(*key).and_modify(|document| document.value = *old);
+            documents
+                .entry(*key)
+                .and_modify(|document| *document = Document { revision: document.revision, ..old.clone() });
         }
         documents
     }
@@ -210,7 +212,7 @@ impl Leadership {
     ) -> Option<(ShardResult, Option<Arc<Change>>)> {
         let ShardRequest { origin, id, ref action } = *request;
         let latest = data.answers.get(&origin).filter(|_| !self.config().has_bug(Bug::RetryWritesTwice));
-        let (answer, values) = match (action, latest) {
+        let (answer, mut documents) = match (action, latest) {
             (Action::Document(Operation::Read { key }), _) => {
                 return Some((ShardResult::Done(Answer::Value(data.read(*key))), None));
             }
@@ -228,18 +230,27 @@ impl Leadership {
                     | Operation::Propose { key, value },
                 ),
                 _,
-            ) => (Answer::Written, vec![(*key, Some(*value))]),
+            ) => {
+                let mut document = data.copy_document(*key);
+                document.value = Some(*value);
+                document.lineage.add_write(*key, *value);
+                (Answer::Written, vec![(*key, document)])
+            }
             (Action::Restore(dump), _) => {
-                let removed =
-                    data.documents.keys().filter(|key| !dump.contains_key(key)).map(|key| (*key, None));
+                let removed = data
+                    .documents
+                    .keys()
+                    .filter(|key| !dump.contains_key(key))
+                    .map(|key| (*key, Document::default()));
                 (
                     Answer::Written,
-                    dump.iter().map(|(key, document)| (*key, document.value)).chain(removed).collect(),
+                    dump.iter().map(|(key, document)| (*key, document.clone())).chain(removed).collect(),
                 )
             }
         };
-        let revision = (self.epoch(), self.last_tick + 1);
-        let documents = values.into_iter().map(|(key, value)| (key, Document { value, revision })).collect();
+        for (_, document) in &mut documents {
+            document.revision = (self.epoch(), self.last_tick + 1);
+        }
         Some((ShardResult::Done(answer), Some(Arc::new(Change { documents, origin, id, answer }))))
     }
 

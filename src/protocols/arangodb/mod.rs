@@ -37,6 +37,7 @@ mod secondary;
 mod storage;
 mod store;
 mod supervision;
+mod survivors;
 mod task;
 
 pub(super) use config::Config;

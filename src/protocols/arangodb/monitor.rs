@@ -33,7 +33,7 @@ pub(crate) enum Event {
     LearnedTerm { shard: ShardId, term: u64 },
     LostDisk,
     Loaded { shard: ShardId, revisions: BTreeMap<u32, Revision> },
-    Stored { shard: ShardId, key: u32, revision: Revision },
+    Stored { shard: ShardId, key: u32, value: Option<i64>, revision: Revision },
     // Shard leaders.
     TookOver { shard: ShardId, term: u64, epoch: u64 },
     Accepted { shard: ShardId, version: u64, clock: SimTime },
@@ -301,7 +301,7 @@ impl ClusterMonitor {
             Event::Loaded { shard, ref revisions } => {
                 self.shards[shard].stored.insert(server, revisions.clone());
             }
-            Event::Stored { shard, key, revision } => {
+            Event::Stored { shard, key, revision, .. } => {
                 self.shards[shard].stored.entry(server).or_default().insert(key, revision);
             }
             Event::Acknowledged { shard, key, revision } => {

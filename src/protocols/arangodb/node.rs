@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::admin::Admin;
 use super::config::{Config, Role};
-use super::ids::{ServerId, ServerSet};
+use super::ids::{ServerId, ServerSet, ShardId};
 use super::message::{Message, Request, Response};
 use super::monitor::Event;
-use super::storage::Record;
+use super::storage::{Record, ShardData};
 use super::store::{AgencyState, AgencyStore, Mode, Transaction};
 use super::task::{ClusterConfig, Ctx, Task, TaskState, Timer};
 use crate::base::{ClientId, DiskError, NodeId, Ticket};
@@ -20,7 +20,7 @@ use crate::process::{
 use crate::replication::LogRequest;
 
 /// The protocol that replicates the Agency.
-pub(crate) trait Consensus: Process<Request = LogRequest<Transaction>> {
+pub(crate) trait Consensus: Process<Request = LogRequest<Transaction>> + 'static {
     const VOTE_BYTES: u64;
     /// The kinds of message of the whole cluster.
     const MESSAGE_KINDS: &'static [&'static str];
@@ -246,6 +246,18 @@ impl<G: Consensus> Process for Node<G> {
 }
 
 impl<G: Consensus> Node<G> {
+    /// Returns the latest state of the Agency that this agent has applied, or this DB server has received.
+    pub(super) fn find_known_agency_state(&self) -> Option<&Arc<AgencyState>> {
+        match &self.task.state {
+            TaskState::DbServer(server) => server.cache.state(),
+            _ => Some(&self.consensus.as_ref()?.store().state),
+        }
+    }
+
+    pub(super) fn find_copy(&self, shard: ShardId) -> Option<(ServerId, &ShardData)> {
+        Some((self.task.id, self.task.storage()?.get(shard)?))
+    }
+
     fn is_stopped(&self) -> bool {
         matches!(self.task.state, TaskState::Stopped(_))
     }

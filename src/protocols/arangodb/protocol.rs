@@ -6,6 +6,7 @@ use super::hosts::Hosts;
 use super::message::{Request, Response};
 use super::monitor::ClusterMonitor;
 use super::node::{Consensus, Node};
+use super::survivors::list_surviving_writes;
 use super::task::ClusterConfig;
 use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
@@ -92,6 +93,8 @@ fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn 
         .with_monitor(ClusterMonitor::new(&config, hosts.clone()))
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
+        .with_shards("shard", move |key| config.shard_of(key) as u32)
+        .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }

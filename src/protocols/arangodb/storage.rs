@@ -3,6 +3,7 @@
 //! Every change is durable before a later message leaves the server, as with `waitForSync`.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
 use std::sync::Arc;
 
 use super::ids::ShardId;
@@ -10,7 +11,7 @@ use super::message::Origin;
 use super::monitor::Event;
 use super::task::Ctx;
 use crate::base::{Damaged, mix_bits};
-use crate::process::RequestId;
+use crate::process::{Lineage, RequestId};
 use crate::replication::payload_sizes;
 use crate::workload::Answer;
 
@@ -22,11 +23,18 @@ const MAX_LOG_LENGTH: usize = 10_000;
 
 pub(super) type Documents = BTreeMap<u32, Document>;
 
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Document {
     /// `None` if a restore has removed the document.
     pub(super) value: Option<i64>,
     pub(super) revision: Revision,
+    pub(super) lineage: Lineage,
+}
+
+impl fmt::Debug for Document {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Document").field("value", &self.value).field("revision", &self.revision).finish()
+    }
 }
 
 /// The epoch of a leader, and the tick of the write within that epoch.
@@ -90,12 +98,17 @@ impl ShardData {
         self.documents.get(&key)?.value
     }
 
+    /// A missing document has no value and an empty lineage.
+    pub(super) fn copy_document(&self, key: u32) -> Document {
+        self.documents.get(&key).cloned().unwrap_or_default()
+    }
+
     pub(super) fn size(&self) -> u32 {
         16 + 32 * self.documents.len() as u32 + 48 * self.answers.len() as u32
     }
 
     fn apply(&mut self, change: &Change) {
-        self.documents.extend(change.documents.iter().copied());
+        self.documents.extend(change.documents.iter().cloned());
         self.answers.insert(change.origin, (change.id, change.answer));
     }
 
@@ -119,9 +132,8 @@ impl ShardData {
 
     pub(super) fn merge_differences(&self, buckets: u64, differences: &ShardData) -> ShardData {
         let mut merged = differences.clone();
-        merged
-            .documents
-            .extend(self.documents.iter().filter(|(key, _)| buckets >> find_bucket(**key) & 1 == 0));
+        let unchanged = self.documents.iter().filter(|(key, _)| buckets >> find_bucket(**key) & 1 == 0);
+        merged.documents.extend(unchanged.map(|(key, document)| (*key, document.clone())));
         merged
     }
 }
@@ -190,8 +202,8 @@ impl Storage {
         Arc::make_mut(data).apply(change);
         self.last_record += 1;
         ctx.persist(Record::Change { number: self.last_record, shard, change: change.clone() });
-        for &(key, Document { revision, .. }) in &change.documents {
-            ctx.observe(Event::Stored { shard, key, revision });
+        for &(key, Document { value, revision, .. }) in &change.documents {
+            ctx.observe(Event::Stored { shard, key, value, revision });
         }
         if let Some(log) = &mut self.log {
             log.push_back((shard, change.clone()));
@@ -248,7 +260,9 @@ mod tests {
     use super::*;
 
     fn create_shard(documents: impl Iterator<Item = (u32, u64)>) -> ShardData {
-        let create = |(key, tick)| (key, Document { value: Some(tick as i64), revision: (1, tick) });
+        let create = |(key, tick)| {
+            (key, Document { value: Some(tick as i64), revision: (1, tick), ..Document::default() })
+        };
         ShardData { documents: documents.map(create).collect(), ..ShardData::default() }
     }
 

@@ -7,6 +7,7 @@ use crate::concat_slices;
 use crate::monitor::SlotMonitors;
 use crate::protocols::kv_service::KvService;
 use crate::protocols::setting_problems::{check_election_timeout, check_quorum_grid, check_run_duration};
+use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::{PaxosPhase, estimate_election_time};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
@@ -78,6 +79,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_admin_commands(MultiPaxosAdmin::parse)
         .with_max_damaged_disks(max_failures as u32)
         .with_quorum(nodes as usize - max_failures)
+        .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }

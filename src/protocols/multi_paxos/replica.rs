@@ -17,6 +17,7 @@ use crate::monitor::SlotEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::state_digest;
 use crate::protocols::moments;
+use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{
     self, Ballot, CommandBatch, KvMachine, LogResponse, SnapshotTransfer, StateMachine,
 };
@@ -300,5 +301,26 @@ impl<M: StateMachine> MultiPaxos<M> {
         let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else { return };
         let state = state_digest(&self.machine, &self.membership.latest_members());
         ctx.observe(SlotEvent::Restored { slot: snapshot.covers.last.0, state });
+    }
+}
+
+/// If a command is chosen, the accepted command with the highest ballot is that command (*Paxos Made Simple*, P2).
+impl<M: StateMachine> ReplicatedLog for MultiPaxos<M> {
+    type Machine = M;
+
+    fn find_surviving_machine(nodes: &[&Self]) -> Option<M> {
+        let furthest = nodes.iter().max_by_key(|node| node.applied)?;
+        let find_command = |slot| {
+            let accepted = nodes.iter().filter_map(|node| node.log.command_in_slot(slot));
+            accepted.max_by_key(|(ballot, _)| *ballot)
+        };
+
+        let mut machine = furthest.machine.clone();
+        let mut slot = furthest.applied.next();
+        while let Some((_, command)) = find_command(slot) {
+            command.apply(&mut machine, false);
+            slot = slot.next();
+        }
+        Some(machine)
     }
 }

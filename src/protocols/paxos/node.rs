@@ -10,7 +10,9 @@ use crate::base::{
     ClientId, Damaged, DiskError, Draw, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
 };
 use crate::monitor::{Role, SlotEvent};
-use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
+use crate::process::{
+    AbstractState, Boot, BootKind, Context, FinalState, Lineage, Process, Quorum, RequestId,
+};
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
 use crate::replication::{Ballot, NodeSet, PaxosPhase};
@@ -453,4 +455,17 @@ impl Paxos {
             requests.for_each(|(client, id)| ctx.reply(client, id, PaxosResponse::Decided(value)));
         }
     }
+}
+
+/// If a value is chosen, the accepted value with the highest ballot is that value (*Paxos Made Simple*, P2).
+pub(super) fn list_surviving_writes(state: &FinalState<Paxos>) -> Vec<Lineage> {
+    let mut lineage = Lineage::default();
+    for &instance in state.keys {
+        let decided = state.nodes().find_map(|node| node.decided_value(instance));
+        let accepted = state.nodes().filter_map(|node| node.acceptors.get(&instance)?.accepted).max();
+        if let Some(value) = decided.or(accepted.map(|(_, value)| value)) {
+            lineage.add_write(instance, value);
+        }
+    }
+    vec![lineage]
 }

@@ -1,5 +1,6 @@
 //! Adds Paxos to the list of protocols, and defines the clients of Paxos.
 
+use super::node::list_surviving_writes;
 use super::{Message, Paxos, PaxosConfig, PaxosRequest, PaxosResponse, VOTE_BYTES, config};
 use crate::base::keys::{KeyProblem, Settings};
 use crate::base::{Seed, SimDuration, SimTime};
@@ -61,6 +62,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_model_name(ModelName::Consensus)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.min_nodes_for_quorums())
+        .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }

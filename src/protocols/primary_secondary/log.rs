@@ -8,6 +8,7 @@ use crate::monitor::{LogEvent, PrimarySecondaryEvent};
 use crate::process::{Context, Payload};
 use crate::protocols::kv_log::{count_extra_bytes, hash_value};
 use crate::protocols::moments;
+use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{self, CommandBatch, KvCommand, KvMachine, LogResponse, StateMachine};
 
 /// Positions are ordered by epoch, then by index. The log with the higher last position is more up to date.
@@ -28,6 +29,19 @@ pub enum Command<C = KvCommand> {
 impl<C: Payload> Command<C> {
     pub(super) fn count_extra_bytes(&self) -> u32 {
         if let Command::Kv(command) = self { count_extra_bytes(command) } else { 0 }
+    }
+
+    fn apply<M: StateMachine<Command = C>>(
+        &self,
+        machine: &mut M,
+        repeats_commands: bool,
+    ) -> Option<LogResponse<M::Answer>> {
+        match self {
+            Command::Begin => None,
+            Command::OpenSession => Some(LogResponse::Opened(machine.sessions_mut()?.open_session())),
+            Command::Kv(command) if repeats_commands => machine.apply_without_session(command),
+            Command::Kv(command) => machine.apply(command),
+        }
     }
 }
 
@@ -185,7 +199,8 @@ impl<M: StateMachine> Replica<M> {
         while self.commit < index {
             let Some(entry) = self.log.entries_from_index(self.commit + 1, 1).first().cloned() else { break };
             self.commit += 1;
-            let response = self.apply(&entry);
+            let response =
+                entry.command.apply(&mut self.machine, self.config.bugs.has_bug(Bug::RepeatsCommands));
             if ctx.has_monitors() {
                 let (index, term, state) = (self.commit, entry.epoch.0, self.machine.digest());
                 let digest = hash_value(&entry.command);
@@ -200,16 +215,6 @@ impl<M: StateMachine> Replica<M> {
         let uncovered = self.commit.saturating_sub(self.last_index_in_snapshot());
         if uncovered >= self.config.snapshot_after && self.compaction.is_none() {
             self.take_snapshot(ctx);
-        }
-    }
-
-    fn apply(&mut self, entry: &Entry<M::Command>) -> Option<LogResponse<M::Answer>> {
-        let repeats = self.config.bugs.has_bug(Bug::RepeatsCommands);
-        match &entry.command {
-            Command::Begin => None,
-            Command::OpenSession => Some(LogResponse::Opened(self.machine.sessions_mut()?.open_session())),
-            Command::Kv(command) if repeats => self.machine.apply_without_session(command),
-            Command::Kv(command) => self.machine.apply(command),
         }
     }
 
@@ -300,6 +305,24 @@ impl<M: StateMachine> Replica<M> {
         if self.config.bugs.has_bug(Bug::TruncatesToCommit) {
             self.truncate_log_after(commit, ctx);
         }
+    }
+}
+
+/// A new primary appends `Begin` at once, and its log then replaces the logs of all earlier epochs.
+impl<M: StateMachine> ReplicatedLog for Replica<M> {
+    type Machine = M;
+
+    fn find_surviving_machine(nodes: &[&Self]) -> Option<M> {
+        let node = nodes.iter().max_by_key(|node| {
+            let last = node.log.last_position();
+            (last.epoch, matches!(node.role, Role::Primary(_)), last.index)
+        })?;
+
+        let mut machine = node.machine.clone();
+        for entry in node.log.entries_from_index(node.commit + 1, usize::MAX) {
+            entry.command.apply(&mut machine, false);
+        }
+        Some(machine)
     }
 }
 

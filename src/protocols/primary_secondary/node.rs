@@ -16,6 +16,7 @@ use crate::process::{
     AbstractState, Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
     describe_in_cluster,
 };
+use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{KvRequest, KvResponse, LogRequest, LogResponse, StateMachine};
 
 pub trait SupervisorProtocol: Process<Request = KvRequest, Response = KvResponse> {
@@ -341,5 +342,14 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
             let Some((request_id, request)) = supervisor.register_client.local_request.take() else { return };
             ctx.run_process(&*scope, |ctx| group.on_request(own_client, RequestId(request_id), request, ctx));
         }
+    }
+}
+
+impl<R: DataNode + ReplicatedLog, G: SupervisorProtocol> ReplicatedLog for PrimarySecondary<R, G> {
+    type Machine = <R as ReplicatedLog>::Machine;
+
+    fn find_surviving_machine(nodes: &[&Self]) -> Option<Self::Machine> {
+        let replicas: Vec<&R> = nodes.iter().filter_map(|node| node.as_replica()).collect();
+        R::find_surviving_machine(&replicas)
     }
 }

@@ -8,11 +8,12 @@ use crate::concat_slices;
 use crate::monitor::{AcknowledgementMode, CONVERGENCE, PrimarySecondaryMonitors};
 use crate::protocols::kv_service::KvService;
 use crate::protocols::setting_problems::check_election_timeout;
+use crate::protocols::surviving_state::list_surviving_writes;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
 use crate::workload::ServiceClient;
 
-pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol>() -> Protocol {
+pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol + 'static>() -> Protocol {
     Protocol {
         spec: ProtocolSpec {
             name: "primary-secondary",
@@ -63,7 +64,11 @@ fn validate<G: SupervisorProtocol>(settings: &Settings, around: &ValidationConte
     problems
 }
 
-fn run_cluster<G: SupervisorProtocol>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+fn run_cluster<G: SupervisorProtocol + 'static>(
+    scenario: &Scenario,
+    seed: Seed,
+    watcher: &mut dyn Watcher,
+) -> Outcome {
     let read_config = |settings: &Settings| {
         let replicas = Config::from_settings(settings, scenario.nodes, &scenario.bugs);
         ClusterConfig { replicas, group: G::create_supervisor_protocol_config(&replicas) }
@@ -93,6 +98,7 @@ fn run_cluster<G: SupervisorProtocol>(scenario: &Scenario, seed: Seed, watcher: 
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.min_available_nodes())
+        .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }

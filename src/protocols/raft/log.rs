@@ -8,6 +8,7 @@ use crate::monitor::LogEvent;
 use crate::process::Context;
 use crate::protocols::kv_log::{self, state_digest};
 use crate::protocols::moments;
+use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{
     ClientSessions, CommandBatch, Configuration, KvCommand, KvMachine, LogTransferMode, SnapshotTransfer,
     StateMachine,
@@ -235,6 +236,20 @@ impl<M: StateMachine> Raft<M> {
         let (index, term) = (snapshot.covers.last_index.0, snapshot.covers.last_term.0);
         let (_, members) = self.membership.configuration_at_index(snapshot.covers.last_index);
         ctx.observe(LogEvent::Restored { index, term, state: state_digest(&self.machine, &members) });
+    }
+}
+
+/// The most up-to-date log contains every committed entry (Raft §5.4.1).
+impl<M: StateMachine> ReplicatedLog for Raft<M> {
+    type Machine = M;
+
+    fn find_surviving_machine(nodes: &[&Self]) -> Option<M> {
+        let node = nodes.iter().max_by_key(|node| (node.log.last_term(), node.log.last_index()))?;
+        let mut machine = node.machine.clone();
+        for entry in node.log.entries_from(node.last_applied.next(), usize::MAX) {
+            entry.command.apply(&mut machine, false);
+        }
+        Some(machine)
     }
 }
 

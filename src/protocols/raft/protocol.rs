@@ -7,6 +7,7 @@ use crate::concat_slices;
 use crate::monitor::LogMonitors;
 use crate::protocols::kv_service::KvService;
 use crate::protocols::setting_problems::{check_election_timeout, check_run_duration};
+use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::estimate_election_time;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
 use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
@@ -72,6 +73,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(RaftAdmin::parse)
+        .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }

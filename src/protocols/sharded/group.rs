@@ -5,11 +5,14 @@ use crate::base::SimDuration;
 use crate::base::keys::CheckSpec;
 use crate::monitor::Monitor;
 use crate::process::{Boot, Context, Process};
+use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{LogRequest, LogResponse, StateMachine};
 
 /// A protocol that replicates the state machine `S`.
 pub(in crate::protocols) trait GroupProtocol<S: StateMachine>:
     Process<Request = LogRequest<S::Command>, Response = LogResponse<S::Answer>>
+    + ReplicatedLog<Machine = S>
+    + 'static
 {
     type Monitor: Monitor<Self::Observation>;
 

@@ -32,6 +32,7 @@ mod router;
 mod server;
 mod shard_map;
 mod store;
+mod survivors;
 #[cfg(test)]
 mod tests;
 

@@ -164,7 +164,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
 }
 
 impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedNode<M, G> {
-    fn as_server(&self) -> Option<&Server<M, G>> {
+    pub(super) fn as_server(&self) -> Option<&Server<M, G>> {
         if let Role::Server(server) = &self.role { Some(server) } else { None }
     }
 

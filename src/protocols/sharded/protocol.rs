@@ -9,6 +9,7 @@ use super::monitor::ShardedMonitor;
 use super::node::{NodeConfig, ShardedNode};
 use super::router::Router;
 use super::shard_map::MapVersion;
+use super::survivors::list_surviving_writes;
 use super::{Config, GroupProtocol, GroupProtocols, Layout, ReadMode, ShardStore};
 use crate::balancing::Balancer;
 use crate::base::keys::{CheckSpec, KeyProblem, Settings};
@@ -108,6 +109,7 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
             + G::estimate_recovery_time(&config, hop, vote);
         elections + move_steps
     });
+    let layout = node.layout.clone();
     Simulation::<ShardedNode<P::Map, G>, _, _>::new(node.clone())
         .with_node_settings(scenario, |own| NodeConfig {
             config: Arc::new(read_config(scenario, own)),
@@ -117,6 +119,8 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
         .with_monitor(ShardedMonitor::<P::Map, G>::new(&node, servers, P::CHECKS))
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks((config.replicas.min(config.count_map_replicas()) - 1) / 2)
+        .with_shards("shard", move |key| layout.find_initial_shard(key))
+        .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)
 }

@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use super::shard_map::MoveId;
 use super::{Bug, Bugs, KeyRange};
+use crate::process::Lineage;
 use crate::protocols::kv_log::hash_value;
 use crate::replication::{LogResponse, StateMachine, payload_sizes};
 use crate::workload::{Answer, Operation};
@@ -64,6 +65,7 @@ pub(in crate::protocols) struct Row {
     session_digest: u64,
     /// The position in this group at which the row last changed.
     changed_at: u64,
+    lineage: Lineage,
 }
 
 pub(super) type Rows = Arc<[(u32, Row)]>;
@@ -191,6 +193,16 @@ impl ShardStore {
     /// A leader uses this function to reject writes early. The log entry of a write can still follow a `Freeze`.
     pub(super) fn accepts_key(&self, key: u32) -> bool {
         self.find_range_state(key).1 == RangeState::Serving || self.bugs.has_bug(Bug::ObeysOldMap)
+    }
+
+    /// Of all groups, the group with the highest rank has the row that clients get next.
+    pub(super) fn rank_claim(&self, key: u32) -> (bool, u64) {
+        let is_serving = self.find_range_state(key).1 == RangeState::Serving;
+        (is_serving, self.rows.get(&key).map_or(0, |row| row.revision))
+    }
+
+    pub(super) fn find_lineage(&self, key: u32) -> Option<&Lineage> {
+        self.rows.get(&key).map(|row| &row.lineage)
     }
 
     fn find_range_state(&self, key: u32) -> (Stamp, RangeState) {
@@ -391,8 +403,9 @@ impl Row {
     fn execute(&mut self, operation: Operation) -> Answer {
         match operation {
             Operation::Cas { old, .. } if self.value != Some(old) => Answer::CasFailed,
-            Operation::Write { value, .. } | Operation::Cas { new: value, .. } => {
+            Operation::Write { key, value } | Operation::Cas { key, new: value, .. } => {
                 self.value = Some(value);
+                self.lineage.add_write(key, value);
                 Answer::Written
             }
             Operation::Read { .. } | Operation::Propose { .. } => {

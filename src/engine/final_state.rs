@@ -1,0 +1,89 @@
+//! Shows what the nodes hold at the end of a run, without changing the run.
+
+use super::world::{World, select_config};
+use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket, mix_bits};
+use crate::process::{Boot, BootKind, FinalState, Process, ProcessHost, RequestId, SendTiming};
+
+impl<P: Process, C> World<P, C> {
+    pub(crate) fn inspect_final_state<T>(
+        &self,
+        keys: &[u32],
+        inspect: impl FnOnce(&FinalState<P>) -> T,
+    ) -> T {
+        let mut running = Vec::new();
+        let mut restarted = Vec::new();
+        for (node, process) in (0..).map(NodeId).zip(&self.processes) {
+            match process {
+                Some(process) if process.takes_part() => running.push(process),
+                _ => restarted.push(self.restart_in_isolation(node)),
+            }
+        }
+
+        inspect(&FinalState { running, stopped: restarted.iter().collect(), keys })
+    }
+
+    fn restart_in_isolation(&self, node: NodeId) -> P {
+        let state = &self.core.nodes[node.index()];
+        let disk = state.writes.as_ref().map(|writes| &writes.disk);
+        let is_replacement = disk.is_some_and(|disk| disk.is_empty_replacement_disk());
+        let kind = if is_replacement { BootKind::Replacement } else { BootKind::Restart };
+        let records = disk.map_or(Vec::new(), |disk| disk.read_durable_records());
+
+        let boot = Boot::new(kind, state.incarnation, records);
+        let mut host = IsolatedHost { node, now: self.core.now, calls: 0 };
+        let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
+        P::start(config, boot, &mut host)
+    }
+}
+
+/// Discards all output of a process.
+struct IsolatedHost {
+    node: NodeId,
+    now: SimTime,
+    /// The source of tickets and random numbers.
+    calls: u64,
+}
+
+impl IsolatedHost {
+    fn next_number(&mut self) -> u64 {
+        self.calls += 1;
+        self.calls
+    }
+}
+
+impl<P: Process> ProcessHost<P> for IsolatedHost {
+    fn now(&self) -> SimTime {
+        self.now
+    }
+
+    fn id(&self) -> NodeId {
+        self.node
+    }
+
+    fn send_message(&mut self, _: NodeId, _: P::Message, _: SendTiming) {}
+
+    fn reply(&mut self, _: ClientId, _: RequestId, _: P::Response) {}
+
+    fn write_record(&mut self, _: JournalId, _: P::Record, _: bool) -> Ticket {
+        Ticket(self.next_number())
+    }
+
+    fn compact_journal(&mut self, _: JournalId, _: Vec<P::Record>) -> Ticket {
+        Ticket(self.next_number())
+    }
+
+    fn set_timer(&mut self, _: P::Timer, _: SimDuration) {}
+
+    fn cancel_timer(&mut self, _: P::Timer) {}
+
+    fn draw_random_number(&mut self) -> u64 {
+        mix_bits(self.next_number())
+    }
+
+    /// Some processes keep a lineage only for monitors.
+    fn has_monitors(&self) -> bool {
+        true
+    }
+
+    fn observe(&mut self, _: P::Observation) {}
+}

@@ -1,0 +1,83 @@
+//! Gathers the accounts of lost writes and of outages at the end of a run.
+
+use super::losses::{LossAccount, SurvivorFinder};
+use super::outages::{OutageAccount, OutageMeter};
+use crate::base::{SimDuration, SimTime};
+use crate::check::SelectedModel;
+use crate::engine::World;
+use crate::history::{History, HistoryOperation, Value};
+use crate::process::Process;
+use crate::scenario::Scenario;
+
+/// What a protocol tells the accounts about its data.
+pub(super) struct DataDescription<P> {
+    pub(super) find_survivors: Option<Box<SurvivorFinder<P>>>,
+    pub(super) sharding: Option<Sharding>,
+    pub(super) first_tool_process: u64,
+}
+
+pub(super) struct Sharding {
+    pub(super) part_name: &'static str,
+    pub(super) find_part: Box<dyn Fn(u32) -> u32>,
+}
+
+/// The run that the accounts describe.
+pub(super) struct EndedRun<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) history: &'a History,
+    pub(super) operations: &'a [HistoryOperation],
+    pub(super) model: &'a SelectedModel,
+    pub(super) first_fault: Option<SimTime>,
+    pub(super) ended: SimTime,
+}
+
+pub(super) struct Accounts {
+    pub(super) losses: Option<LossAccount>,
+    pub(super) outages: Option<OutageAccount>,
+    pub(super) shards: Vec<u32>,
+}
+
+/// People do not notice a shorter wait, and even a healthy cluster has such waits now and then.
+const MIN_OUTAGE: SimDuration = SimDuration::from_ms(100);
+/// A write may need a redirect, a new session, and two phases.
+const ROUND_TRIPS_OF_SLOW_WRITE: u64 = 5;
+
+impl<P> Default for DataDescription<P> {
+    fn default() -> Self {
+        DataDescription { find_survivors: None, sharding: None, first_tool_process: u64::MAX }
+    }
+}
+
+impl<P: Process> DataDescription<P> {
+    pub(super) fn take_accounts<C>(&self, world: &World<P, C>, run: &EndedRun<'_>) -> Accounts {
+        let scenario = run.scenario;
+        let shards = self.sharding.as_ref().map_or(Vec::new(), |own| own.assign_parts(run.operations));
+        let slow_write = scenario.estimate_slow_round_trip() * ROUND_TRIPS_OF_SLOW_WRITE;
+        let meter = OutageMeter {
+            part_name: self.sharding.as_ref().map(|sharding| sharding.part_name),
+            parts: &shards,
+            first_tool_process: self.first_tool_process,
+            min_duration: slow_write.max(MIN_OUTAGE).min(scenario.clients.timeout),
+            first_fault: run.first_fault,
+            workload_end: scenario.end_of_workload(),
+            run_end: run.ended,
+        };
+
+        Accounts {
+            losses: LossAccount::of_run(world, self.find_survivors.as_deref(), run.operations, run.model),
+            outages: meter.measure(run.history, run.operations),
+            shards,
+        }
+    }
+}
+
+impl Sharding {
+    /// An operation without an integer key belongs to the part of key 0.
+    fn assign_parts(&self, operations: &[HistoryOperation]) -> Vec<u32> {
+        let find_key = |operation: &HistoryOperation| match operation.key {
+            Some(Value::Int(key)) => u32::try_from(key).unwrap_or(0),
+            _ => 0,
+        };
+        operations.iter().map(|operation| (self.find_part)(find_key(operation))).collect()
+    }
+}

@@ -1,0 +1,282 @@
+//! The lost writes and the outages of runs: against oracles under random faults, and in known cases.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use atropos::base::Seed;
+use atropos::history::History;
+use atropos::registry;
+use atropos::report::write_operations_with_shards;
+use atropos::run::{LossAccount, OutageSummary, Outcome};
+use atropos::scenario::Scenario;
+
+use crate::loss_oracle::{self, Trace};
+use crate::outage_oracle::{self, Limits, Summary};
+use crate::shipped;
+
+/// Few keys, so that later writes hide most losses. The cluster recovers before the final reads.
+const RANDOM_FAULTS: &str = "
+duration = '30s'
+clients = { count = 4, keys = 12, think = '100ms', until = '12s', read_back = true, read_back_after = '14s' }
+check = { levels = ['convergence'], stop_at_violation = false }
+disk.sync = '0ms'
+network.loss = 0.01
+liveness.after = '13s'
+faults = [
+    { kind = 'crash', target = 'random', at = '2s', every = { uniform = ['500ms', '3s'] }, for = { uniform = ['50ms', '3s'] } },
+    { kind = 'partition', isolate = 'leader', at = '3s', every = { uniform = ['2s', '5s'] }, for = { uniform = ['500ms', '3s'] } },
+    { kind = 'pause', target = 'random', at = '2s', every = { uniform = ['1s', '4s'] }, for = { uniform = ['50ms', '2s'] } },
+    { kind = 'replace', target = DISKS, every = { uniform = ['6s', '11s'] }, until = '12s', for = '300ms' },
+]
+";
+
+type LossOracle = fn(&Trace, &History) -> BTreeSet<(i64, i64)>;
+
+const PRIMARY_LOG: LossOracle = |trace, _| loss_oracle::replay_primary_log(trace);
+const REVISIONS: LossOracle = |trace, _| loss_oracle::follow_arangodb_revisions(trace);
+
+/// The settings of each cluster that can lose writes, the nodes that lose their disks, and the oracle.
+const LOSSY: [(&str, &str, LossOracle); 6] = [
+    (
+        "protocol = 'primary-secondary'\nnodes = 6\n\
+         primary-secondary = { form = 'asynchronous', grace = '1s', first_grace = '1s', ok_threshold = '500ms', heartbeat_interval = '200ms', snapshot_after = 20, log_keep = 2 }",
+        "1",
+        PRIMARY_LOG,
+    ),
+    (
+        "protocol = 'primary-secondary'\nnodes = 6\n\
+         primary-secondary = { form = 'semi-synchronous', fallback = 'asynchronous', ack_timeout = '300ms', grace = '1s', first_grace = '1s', ok_threshold = '500ms', heartbeat_interval = '200ms' }",
+        "0",
+        PRIMARY_LOG,
+    ),
+    (
+        "protocol = 'arangodb'\narangodb = { timers = 'fast', dbservers = 2, secondaries = 2, schedulers = 1 }",
+        "5",
+        REVISIONS,
+    ),
+    (
+        "protocol = 'arangodb'\narangodb = { timers = 'fast', dbservers = 3, write_concern = 1 }",
+        "[5, 6]",
+        REVISIONS,
+    ),
+    (
+        "protocol = 'aerospike'\nnodes = 4\naerospike.mode = 'ap'",
+        "[0, 1]",
+        loss_oracle::follow_aerospike_records,
+    ),
+    (
+        "protocol = 'aerospike'\nnodes = 4\naerospike = { mode = 'ap', commit_level = 'master', conflict_resolution = 'last-update-time' }",
+        "2",
+        loss_oracle::follow_aerospike_records,
+    ),
+];
+
+const LOSSLESS: [&str; 12] = [
+    "raft-hell",
+    "raft-members",
+    "multi-paxos",
+    "paxos",
+    "abd",
+    "in-sync",
+    "primary-secondary",
+    "sharded",
+    "sharded-multi-paxos",
+    "sharded-primary-secondary",
+    "arangodb",
+    "aerospike",
+];
+
+fn read_scenario(text: &str) -> Scenario {
+    shipped::read_as("test", text, &[]).swap_remove(0).scenario
+}
+
+fn run(text: &str) -> Outcome {
+    let scenario = read_scenario(text);
+    registry::run(&scenario, scenario.seed, &mut ())
+}
+
+fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
+    let mut table = Vec::new();
+    let operations = outcome.history.operations().unwrap();
+    write_operations_with_shards(&outcome.history, &operations, &outcome.shards, &mut table).unwrap();
+
+    let account = outcome.outages.unwrap();
+    let limits = Limits {
+        min_duration: account.min_duration.as_ns(),
+        since: account.since.as_ns(),
+        workload_end: scenario.end_of_workload().min(outcome.ended).as_ns(),
+        run_end: outcome.ended.as_ns(),
+    };
+    for (summary, of_reads) in [(account.reads, true), (account.writes, false)] {
+        let Some(OutageSummary { count, longest, is_ongoing, keys, affected_keys }) = summary else {
+            continue;
+        };
+        let longest = longest.map_or(0, |outage| outage.duration.as_ns());
+        let found = Summary { count, longest, is_ongoing, affected_keys, keys };
+        let expected = outage_oracle::summarize(&table, &limits, of_reads);
+        assert_eq!(found, expected, "{}, seed {}", scenario.protocol, outcome.seed);
+    }
+}
+
+fn compare_with_oracles(seeds: Range<u64>) {
+    for (cluster, disks, oracle) in LOSSY {
+        let scenario = read_scenario(&format!("{cluster}\n{}", RANDOM_FAULTS.replace("DISKS", disks)));
+        let mut lost = 0;
+        let mut outages = 0;
+        for seed in seeds.clone() {
+            let mut trace = Trace::default();
+            let outcome = registry::run(&scenario, Seed(seed), &mut trace);
+
+            let losses = outcome.losses.filter(|losses| losses.is_exact).unwrap();
+            let expected = loss_oracle::count_losses(&outcome.history, &oracle(&trace, &outcome.history));
+            assert_eq!([losses.lost, losses.dirty_reads], expected, "{cluster}, seed {seed}");
+            compare_outages_with_oracle(&scenario, &outcome);
+
+            lost += losses.lost;
+            outages += outcome.outages.unwrap().writes.unwrap().count;
+        }
+        println!(
+            "{}: {} seeds, {lost} lost writes, {outages} outages of writes",
+            scenario.protocol, seeds.end
+        );
+        assert!(lost > 0 && outages > 0, "{cluster}: the faults test nothing");
+    }
+}
+
+fn check_lossless_protocols(seeds: Range<u64>) {
+    for name in LOSSLESS {
+        let scenario = shipped::scenario(&format!("swarm/{name}"), &["clients.think='100ms'".to_owned()]);
+        let mut total = 0;
+        for seed in seeds.clone() {
+            let outcome = registry::run(&scenario, Seed(seed), &mut ());
+            let acknowledged = outcome.losses.unwrap().acknowledged;
+            let expected = LossAccount { acknowledged, lost: 0, dirty_reads: 0, is_exact: true };
+            assert_eq!(outcome.losses, Some(expected), "{name}, seed {seed}");
+            compare_outages_with_oracle(&scenario, &outcome);
+            total += acknowledged;
+        }
+        println!("{name}: {} seeds, 0 of {total} writes lost", seeds.end);
+        assert!(total > 0, "{name}");
+    }
+}
+
+#[test]
+fn losses_and_outages_equal_those_of_the_oracles() {
+    compare_with_oracles(0..3);
+}
+
+#[test]
+fn lossless_protocols_lose_no_write() {
+    check_lossless_protocols(0..2);
+}
+
+#[test]
+#[ignore = "takes two minutes"]
+fn accounts_equal_the_oracles_with_200_seeds() {
+    compare_with_oracles(0..200);
+    check_lossless_protocols(0..200);
+}
+
+/// Nodes that are down at the end still have their disks.
+#[test]
+fn final_power_cut_loses_writes_only_with_the_disks() {
+    for protocol in
+        ["raft", "multi-paxos", "paxos", "abd", "primary-secondary", "sharded", "arangodb", "aerospike"]
+    {
+        for (fault, loses_all) in [("crash", false), ("replace", true)] {
+            let outcome = run(&format!(
+                "protocol = '{protocol}'\nduration = '8s'\nclients.think = '100ms'\ndisk.sync = '2ms'\n\
+                 faults = [{{ kind = '{fault}', target = 'all', at = '7s', for = '1h' }}]\nexpect.verdict = 'valid'"
+            ));
+            let losses = outcome.losses.unwrap();
+            assert!(losses.is_exact && losses.acknowledged > 10, "{protocol}: {losses:?}");
+            assert_eq!(losses.lost, if loses_all { losses.acknowledged } else { 0 }, "{protocol}, {fault}");
+        }
+    }
+}
+
+#[test]
+fn rollback_is_counted_although_later_writes_hide_it() {
+    let outcome = run("
+        protocol = 'primary-secondary'
+        nodes = 5
+        duration = '70s'
+        primary-secondary.form = 'asynchronous'
+        clients = { think = '50ms', until = '60s', read_back = true }
+        check.measure = ['durability']
+        faults = [{ kind = 'partition', isolate = 0, at = '10s', for = '30s' }]");
+    let measured = outcome.measures.durability.unwrap().found.unwrap();
+    // The reads prove 1,307 of these losses.
+    assert_eq!([measured.acknowledged, measured.lost, measured.dirty_reads], [2574, 1309, 1173]);
+}
+
+#[test]
+fn restore_brings_back_only_the_writes_before_the_dump() {
+    let outcome = run("
+        protocol = 'arangodb'
+        duration = '12s'
+        arangodb = { timers = 'fast', allow_restore = true }
+        clients = { think = '50ms', until = '6s' }
+        faults = [
+            { kind = 'admin', command = 'dump', target = 0, at = '4s' },
+            { kind = 'replace', target = 'role:dbservers', at = '7s', for = '100ms' },
+            { kind = 'admin', command = 'restore', target = 0, at = '10s' },
+        ]
+        expect.verdict = 'valid'");
+    let writes =
+        outcome.history.events.iter().filter(|event| event.kind.name() == "ok" && !event.f.is_read());
+    let after_dump = writes.filter(|event| event.time.unwrap().as_secs_f64() > 4.0).count() as u64;
+    let losses = outcome.losses.unwrap();
+    assert!(
+        losses.lost.abs_diff(after_dump) <= 2 && losses.lost < losses.acknowledged,
+        "{losses:?}, {after_dump}"
+    );
+}
+
+/// Returns the longest outage of writes in seconds, and their summary.
+fn measure_write_outage(text: &str) -> (f64, OutageSummary) {
+    let summary = run(text).outages.unwrap().writes.unwrap();
+    (summary.longest.unwrap().duration.as_ns() as f64 / 1e9, summary)
+}
+
+#[test]
+fn power_cut_is_an_outage_of_all_data() {
+    let (seconds, summary) = measure_write_outage(
+        "protocol = 'arangodb'\nduration = '90s'\nclients.think = '200ms'\n\
+         faults = [{ kind = 'crash', target = 'all', at = '20s', for = '40s' }]",
+    );
+    assert!((40.0..50.0).contains(&seconds), "{seconds}");
+    assert_eq!((summary.affected_keys, summary.is_ongoing), (summary.keys, false));
+}
+
+#[test]
+fn dead_shard_of_ten_is_an_outage_to_the_end() {
+    let (seconds, summary) = measure_write_outage(
+        "protocol = 'arangodb'\nduration = '80s'\nclients = { think = '200ms', keys = 1000 }\n\
+         arangodb = { dbservers = 10, shards = 10, replication_factor = 1 }\n\
+         faults = [{ kind = 'crash', target = 6, at = '20s' }]",
+    );
+    assert!((52.0..=60.0).contains(&seconds) && summary.is_ongoing && summary.count == 1, "{summary:?}");
+    assert!((7..=13).contains(&(100 * summary.affected_keys / summary.keys)), "{summary:?}");
+}
+
+#[test]
+fn rarely_asked_partitions_do_not_prolong_a_short_crash() {
+    let (seconds, summary) = measure_write_outage(
+        "protocol = 'aerospike'\nnodes = 4\nduration = '60s'\nclients = { rate = 100, keys = 10000 }\n\
+         faults = [{ kind = 'crash', target = 1, at = '5s', for = '1s' }]",
+    );
+    assert!((0.5..4.0).contains(&seconds) && !summary.is_ongoing, "{summary:?}");
+}
+
+#[test]
+fn half_of_the_partitions_are_half_of_the_data() {
+    let (_, summary) = measure_write_outage(
+        "protocol = 'aerospike'\nnodes = 4\nduration = '40s'\nclients = { rate = 100, keys = 10000 }\n\
+         faults = [{ kind = 'crash', target = [0, 1], at = '10s' }]",
+    );
+    assert!(
+        (45..=60).contains(&(100 * summary.affected_keys / summary.keys)) && summary.is_ongoing,
+        "{summary:?}"
+    );
+}

@@ -1,0 +1,135 @@
+//! A slow, obvious account of outages, from the text of `ops.csv` and the rules in `docs/results.md`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Times are in nanoseconds.
+pub(crate) struct Limits {
+    pub(crate) min_duration: u64,
+    pub(crate) since: u64,
+    pub(crate) workload_end: u64,
+    pub(crate) run_end: u64,
+}
+
+#[derive(PartialEq, Debug)]
+pub(crate) struct Summary {
+    pub(crate) count: u64,
+    pub(crate) longest: u64,
+    pub(crate) is_ongoing: bool,
+    pub(crate) affected_keys: u64,
+    pub(crate) keys: u64,
+}
+
+struct Row {
+    is_read: bool,
+    key: String,
+    shard: String,
+    invoked: u64,
+    ended: u64,
+    is_answered: bool,
+    is_delayed: bool,
+}
+
+struct Outage {
+    start: u64,
+    end: u64,
+    is_ongoing: bool,
+}
+
+pub(crate) fn summarize(table: &[u8], limits: &Limits, of_reads: bool) -> Summary {
+    let all = parse_rows(table, limits);
+    let rows: Vec<&Row> = all.iter().filter(|row| row.is_read == of_reads).collect();
+    let shards: BTreeSet<&str> = all.iter().map(|row| &*row.shard).collect();
+
+    let of_cluster = list_outages(&rows, limits);
+    let mut of_shards = Vec::new();
+    let mut affected = BTreeSet::new();
+    for shard in &shards {
+        let own: Vec<&Row> = rows.iter().copied().filter(|row| row.shard == *shard).collect();
+        for outage in list_outages(&own, limits) {
+            affected.insert(*shard);
+            of_shards.push(outage);
+        }
+    }
+
+    let outages: Vec<&Outage> = of_shards.iter().chain(&of_cluster).collect();
+    let touches = |from, to| outages.iter().any(|outage| outage.start <= to && from < outage.end);
+    if of_shards.is_empty() {
+        let waiting = rows.iter().filter(|row| row.is_delayed && touches(row.invoked, row.ended));
+        affected.extend(waiting.map(|row| &*row.shard));
+    }
+    let mut asked = if outages.is_empty() { shards } else { affected.clone() };
+    asked.extend(rows.iter().filter(|row| touches(row.invoked, row.invoked)).map(|row| &*row.shard));
+
+    let count_keys = |shards: &BTreeSet<&str>| {
+        let keys = all.iter().filter(|row| shards.contains(&*row.shard)).map(|row| &row.key);
+        keys.collect::<BTreeSet<_>>().len() as u64
+    };
+    Summary {
+        count: if of_shards.is_empty() { of_cluster.len() } else { of_shards.len() } as u64,
+        longest: outages.iter().map(|outage| outage.end - outage.start).max().unwrap_or(0),
+        is_ongoing: outages.iter().any(|outage| outage.is_ongoing),
+        affected_keys: count_keys(&affected),
+        keys: count_keys(&asked),
+    }
+}
+
+fn parse_rows(table: &[u8], limits: &Limits) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for fields in csv::Reader::from_reader(table).deserialize::<BTreeMap<String, String>>() {
+        let fields = fields.unwrap();
+        let invoked = fields["invoke_ns"].parse().unwrap();
+        let returned = fields["return_ns"].parse().ok();
+        let ended = returned.unwrap_or(limits.run_end.max(invoked));
+        let is_answered = fields["outcome"] == "ok" || fields["outcome"] == "fail" && fields["f"] == "cas";
+        rows.push(Row {
+            is_read: fields["f"] == "read",
+            key: fields["key"].clone(),
+            shard: fields.get("shard").cloned().unwrap_or_default(),
+            invoked,
+            ended,
+            is_answered,
+            is_delayed: returned.is_some() && !is_answered || ended - invoked >= limits.min_duration,
+        });
+    }
+    rows
+}
+
+/// Cuts the run at each invocation and each end, and asks for each slice whether an operation waited in it.
+fn list_outages(rows: &[&Row], limits: &Limits) -> Vec<Outage> {
+    let mut times: Vec<u64> =
+        rows.iter().flat_map(|row| [row.invoked, row.ended]).chain([limits.since]).collect();
+    times.retain(|time| *time >= limits.since);
+    times.sort_unstable();
+    times.dedup();
+
+    let count_answers =
+        |rows: &[&Row], at| rows.iter().filter(|row| row.is_answered && row.ended <= at).count();
+    let mut slices_by_answers: BTreeMap<usize, Vec<[u64; 2]>> = BTreeMap::new();
+    for slice in times.windows(2) {
+        let at = slice[0];
+        let waits = |(index, row): (usize, &&Row)| {
+            row.is_delayed && row.invoked <= at && at < row.ended && count_answers(&rows[index..], at) == 0
+        };
+        if rows.iter().enumerate().any(waits) {
+            slices_by_answers.entry(count_answers(rows, at)).or_default().push([at, slice[1]]);
+        }
+    }
+
+    let mut outages = Vec::new();
+    for (answers, slices) in slices_by_answers {
+        let max_pause = slices.iter().map(|[start, end]| end - start).sum::<u64>().max(1_000_000_000);
+        let mut current = Outage { start: slices[0][0], end: slices[0][1], is_ongoing: false };
+        for [start, end] in slices {
+            if start > current.end + max_pause {
+                outages.push(current);
+                current = Outage { start, end, is_ongoing: false };
+            }
+            current.end = end;
+        }
+        current.is_ongoing =
+            answers == count_answers(rows, u64::MAX) && current.end + max_pause >= limits.workload_end;
+        outages.push(current);
+    }
+    outages.retain(|outage| outage.end - outage.start >= limits.min_duration);
+    outages
+}
