@@ -1,7 +1,7 @@
 //! Gathers the accounts of lost writes and of outages at the end of a run.
 
 use super::losses::{LossAccount, SurvivorFinder};
-use super::outages::{OutageAccount, OutageMeter};
+use super::outages::{OutageAccount, OutageMeter, OutagePeriod};
 use crate::base::{SimDuration, SimTime};
 use crate::check::SelectedModel;
 use crate::engine::World;
@@ -34,6 +34,7 @@ pub(super) struct EndedRun<'a> {
 pub(super) struct Accounts {
     pub(super) losses: Option<LossAccount>,
     pub(super) outages: Option<OutageAccount>,
+    pub(super) write_outages: Vec<OutagePeriod>,
     pub(super) shards: Vec<u32>,
 }
 
@@ -62,10 +63,12 @@ impl<P: Process> DataDescription<P> {
             workload_end: scenario.end_of_workload(),
             run_end: run.ended,
         };
+        let (outages, write_outages) = meter.measure(run.history, run.operations).unzip();
 
         Accounts {
             losses: LossAccount::of_run(world, self.find_survivors.as_deref(), run.operations, run.model),
-            outages: meter.measure(run.history, run.operations),
+            outages,
+            write_outages: write_outages.unwrap_or_default(),
             shards,
         }
     }

@@ -102,13 +102,13 @@ enum AttemptResult {
 type Period = (SimTime, SimTime);
 
 impl OutageMeter<'_> {
-    /// `operations` are in the order of their invocations. Returns `None` if clients recorded no operation, or
-    /// no times.
+    /// `operations` are in the order of their invocations. Also returns the counted outages of writes.
+    /// Returns `None` if clients recorded no operation, or no times.
     pub(super) fn measure(
         &self,
         history: &History,
         operations: &[HistoryOperation],
-    ) -> Option<OutageAccount> {
+    ) -> Option<(OutageAccount, Vec<OutagePeriod>)> {
         let mut attempts = Vec::with_capacity(operations.len());
         let mut seen_keys: HashTable<Option<&Value>, ()> = HashTable::new();
         let mut keys_of_part: HashTable<u32, u64> = HashTable::new();
@@ -132,13 +132,17 @@ impl OutageMeter<'_> {
             let all_keys = seen_keys.len() as u64;
             (!attempts.is_empty()).then(|| self.summarize(attempts, since, &keys_of_part, all_keys))
         };
-        Some(OutageAccount {
+        let (writes, write_outages) = summarize(writes).unzip();
+        let reads = summarize(reads).map(|(summary, _)| summary);
+
+        let account = OutageAccount {
             part_name: self.part_name,
             min_duration: self.min_duration,
             since,
-            reads: summarize(reads),
-            writes: summarize(writes),
-        })
+            reads,
+            writes,
+        };
+        Some((account, write_outages.unwrap_or_default()))
     }
 
     fn describe_attempt(
@@ -168,7 +172,7 @@ impl OutageMeter<'_> {
         since: SimTime,
         keys_of_part: &HashTable<u32, u64>,
         all_keys: u64,
-    ) -> OutageSummary {
+    ) -> (OutageSummary, Vec<OutagePeriod>) {
         let of_cluster = self.find_outages(&attempts, since, None);
         let mut of_parts = Vec::new();
         if self.part_name.is_some() {
@@ -182,7 +186,7 @@ impl OutageMeter<'_> {
         // Of equally long outages, the first one that names a part is reported.
         let all = || of_parts.iter().chain(&of_cluster);
         let Some(longest) = all().rev().max_by_key(|outage| outage.duration).copied() else {
-            return OutageSummary { keys: all_keys, ..OutageSummary::default() };
+            return (OutageSummary { keys: all_keys, ..OutageSummary::default() }, Vec::new());
         };
 
         let during_outages = merge_periods(all().map(OutagePeriod::as_period).collect());
@@ -197,13 +201,16 @@ impl OutageMeter<'_> {
             asked.map(|attempt| attempt.part).chain(affected.iter().copied()).collect();
 
         let count_keys = |parts: &BTreeSet<u32>| parts.iter().filter_map(|part| keys_of_part.get(part)).sum();
-        OutageSummary {
-            count: if of_parts.is_empty() { of_cluster.len() } else { of_parts.len() } as u64,
+        let is_ongoing = all().any(|outage| outage.is_ongoing);
+        let counted = if of_parts.is_empty() { of_cluster } else { of_parts };
+        let summary = OutageSummary {
+            count: counted.len() as u64,
             longest: Some(longest),
-            is_ongoing: all().any(|outage| outage.is_ongoing),
+            is_ongoing,
             keys: count_keys(&asked),
             affected_keys: count_keys(&affected),
-        }
+        };
+        (summary, counted)
     }
 
     fn is_delayed(&self, attempt: &Attempt) -> bool {
@@ -341,7 +348,7 @@ mod tests {
             workload_end: at(end),
             run_end: at(end),
         };
-        meter.measure(&history, &operations).unwrap().writes.unwrap()
+        meter.measure(&history, &operations).unwrap().0.writes.unwrap()
     }
 
     fn longest_ms(summary: OutageSummary) -> Option<u64> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Cause, FaultOccurrence, LossAccount, NodeFault, OutageAccount, ReachedState};
+use super::{Cause, FaultOccurrence, LossAccount, NodeFault, OutageAccount, OutagePeriod, ReachedState};
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
 use crate::check::{CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict};
@@ -48,6 +48,8 @@ pub struct Outcome {
     pub losses: Option<LossAccount>,
     /// `None` if clients requested no operation.
     pub outages: Option<OutageAccount>,
+    /// The outages of writes that `outages` counts.
+    pub write_outages: Vec<OutagePeriod>,
     /// The shard of each operation of the history. The list is empty if the protocol has no shards.
     pub shards: Vec<u32>,
     /// The list is empty unless [`Scenario::records_states`] is true.

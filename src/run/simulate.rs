@@ -184,7 +184,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let first_fault = faults.recorded.first().map(|fault| fault.at);
         let run =
             EndedRun { scenario, history: &history, operations: &all, model: &model, first_fault, ended };
-        let Accounts { losses, outages, shards } = data.take_accounts(&world, &run);
+        let Accounts { losses, outages, write_outages, shards } = data.take_accounts(&world, &run);
         let case = expect_valid_history(model.case(&history, all));
         let mut final_checks = Vec::new();
         let mut convergence = (Verdict::Unknown, Some("the run ended early".to_owned()), None);
@@ -242,6 +242,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             measures,
             losses,
             outages,
+            write_outages,
             shards,
             states: states.map(|states| states.reached).unwrap_or_default(),
             injections: world.take_injections(),

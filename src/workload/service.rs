@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::base::{ClientId, NodeId, SimTime};
 use crate::history::{Function, Kind, Value};
-use crate::process::{Payload, Process, RequestId};
+use crate::process::{Lineage, Payload, Process, RequestId};
 
 /// An operation on one key. `Cas` replaces the value `old` with `new`. `Propose` is for protocols such as
 /// single-decree Paxos, which decide one value for each key.
@@ -140,9 +140,16 @@ pub struct Registers {
     values: BTreeMap<u32, i64>,
     /// Maps each client and [`RequestId::lane`] to the last write or compare-and-set, and its result.
     latest: BTreeMap<(ClientId, u32), (RequestId, Answer)>,
+    lineage: Lineage,
 }
 
 impl Registers {
+    /// The writes that led to these values, for
+    /// [`Simulation::with_surviving_writes`](crate::run::Simulation::with_surviving_writes).
+    pub fn lineage(&self) -> &Lineage {
+        &self.lineage
+    }
+
     /// Executes a request, or returns the earlier result of a repeated request. Reads change nothing, so a
     /// restarted node need not repeat them.
     pub fn execute(&mut self, ClientRequest { client, id, operation }: ClientRequest) -> Answer {
@@ -155,6 +162,7 @@ impl Registers {
             | Operation::Cas { key, new: value, .. }
             | Operation::Propose { key, value } => {
                 self.values.insert(key, value);
+                self.lineage.add_write(key, value);
                 Answer::Written
             }
         };
