@@ -224,14 +224,20 @@ const TAKEN_ONCE: CheckSpec = CheckSpec { name: "taken-once", doc: "No job is ta
 
 struct JobMonitor {
     taken: BTreeSet<i64>,
+    earlier: Observations<i64>,
     violations: Violations,
 }
 
 impl Monitor<Taken> for JobMonitor {
     fn observe(&mut self, at: SimTime, node: NodeId, Taken(job): &Taken) {
-        let is_new = self.taken.insert(*job);
-        let result = if is_new { Ok(()) } else { Err(format!("{node} gave out job {job} again")) };
-        self.violations.record_if_violated(at, TAKEN_ONCE, result);
+        self.earlier.record(node, job);
+
+        if !self.taken.insert(*job) {
+            let evidence = Evidence::new("taken-again", format!("{node} gave out job {job} again"))
+                .with_nodes([node])
+                .with_clash(self.earlier.find_first(|_, earlier| earlier == job));
+            self.violations.record(at, TAKEN_ONCE, Err(evidence));
+        }
     }
 
     fn violations(&self) -> &Violations {
@@ -259,7 +265,11 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         open: None,
         node: NodeId(0),
     };
-    let monitor = JobMonitor { taken: BTreeSet::new(), violations: Violations::new(&[TAKEN_ONCE]) };
+    let monitor = JobMonitor {
+        taken: BTreeSet::new(),
+        earlier: Observations::default(),
+        violations: Violations::new(&[TAKEN_ONCE]),
+    };
     Simulation::<Node, _, _>::new(config)
         .with_clients((0..scenario.clients.clients).map(worker).collect())
         .with_monitor(monitor)

@@ -3,7 +3,7 @@
 pub use crate::base::keys::{BugSwitch, CheckSpec, Key, KeyKind};
 pub use crate::base::{ClientId, DiskError, Draw, JournalId, NodeId, Seed, SimDuration, SimTime, Ticket};
 pub use crate::check::{Effect, Model, ModelName};
-pub use crate::monitor::{Monitor, Violations};
+pub use crate::monitor::{Evidence, Monitor, Observations, Violations};
 pub use crate::process::{
     Boot, Client, ClientContext, ClientTimer, Context, FinalState, Lineage, Payload, Process, RequestId,
 };

@@ -6,7 +6,7 @@ pub use crate::run::Protocol;
 use crate::base::Seed;
 use crate::base::keys::{BugSwitch, ScenarioItem};
 use crate::check::{Model, ModelName, NamedModel, SelectedModel};
-use crate::run::{Outcome, Watcher, unfold};
+use crate::run::{Outcome, Watcher, require_checks, unfold};
 use crate::scenario::{ProtocolSpec, Scenario, list_valid_names, sections};
 
 /// The protocols that a program can run. See the [example](crate#test-your-own-protocol).
@@ -62,13 +62,14 @@ impl Registry {
     }
 
     /// Runs `scenario` with `seed`. With swarm testing, the seed also determines the faults and settings.
+    /// A check that the protocol declares and no monitor reports is `unknown`.
     ///
     /// # Panics
     /// The function panics if no protocol has the name `scenario.protocol`.
     pub fn run(&self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         let protocol = self.protocols.iter().find(|protocol| protocol.spec.name == scenario.protocol);
         let protocol = protocol.unwrap_or_else(|| panic!("no protocol `{}`", scenario.protocol));
-        (protocol.run)(&unfold(scenario, seed), seed, watcher)
+        require_checks(protocol.spec.checks, || (protocol.run)(&unfold(scenario, seed), seed, watcher))
     }
 }
 

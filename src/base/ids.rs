@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use super::numbering::write_node_name;
+
 macro_rules! debug_as_display {
     ($($type:ty),+) => {$(
         impl std::fmt::Debug for $type {
@@ -27,7 +29,7 @@ macro_rules! debug_as_number {
 }
 pub(crate) use debug_as_number;
 
-/// Node ids start at 0.
+/// Node ids start at 0. In the texts of a role, an id prints as the id of that node in the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct NodeId(pub u32);
 
@@ -101,7 +103,7 @@ impl LinkId {
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.0)
+        write_node_name(*self, f)
     }
 }
 
@@ -113,8 +115,10 @@ impl fmt::Display for ClientId {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = if self.as_node().is_some() { 'n' } else { 'c' };
-        write!(f, "{kind}{}", self.index())
+        match self.as_node() {
+            Some(node) => write_node_name(node, f),
+            None => write!(f, "c{}", self.index()),
+        }
     }
 }
 

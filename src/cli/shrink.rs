@@ -1,12 +1,12 @@
 //! `atropos shrink`: writes a small scenario that fails for the same reason as a seed, and reports why it fails.
 
 use std::fs;
-use std::io::Write as _;
+use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::execution::{format_trace_line, report_nondeterminism};
 use super::output::{find_program_name, quote_file_name};
@@ -18,13 +18,14 @@ use crate::report::FileBatch;
 use crate::report::palette::{FAINT, style_text};
 use crate::run::{Outcome, TraceLine, Watcher};
 use crate::scenario::{Diagnostics, ProtocolSpec, Reader, Scenario, Source};
-use crate::shrink::{self, Environment, MAX_WORK, Progress, ShrunkScenario};
+use crate::shrink::{self, Environment, MAX_WORK, Progress, RunSize, ShrunkScenario};
 use crate::sweep::{
     EventDigestRecorder, Interrupt, Stopwatch, count_available_threads, run_guarded, run_twice,
 };
 use crate::timeline::{PageNotes, Timeline};
 
 const SCENARIO: &str = "scenario.toml";
+const REPORT: &str = "shrink.json";
 
 /// Find a small scenario that fails for the same reason as a failing seed
 #[derive(Debug, Args)]
@@ -78,10 +79,31 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     // A folder that cannot be written must not waste the search.
     let mut batch = FileBatch::new(&folder)?;
     let mut scenario_file = batch.open(SCENARIO)?;
+    if let Some(name) =
+        [SCENARIO, results_folder::TIMELINE, REPORT].iter().find(|name| folder.join(name).is_dir())
+    {
+        let error = io::Error::new(ErrorKind::IsADirectory, "there is a folder of that name");
+        return Err(batch.create_file_error(name, error).into());
+    }
+    let saved = read_saved_result(&folder, &scenario, &outcome, session)?;
+
     let shrunk = search_with_progress(args, (&scenario, &files), &outcome, watch, session)?;
     let small = read_variant(session.protocols, &scenario.name, &files, &shrunk.text)
         .map_err(CommandError::Scenario)?;
     let run = run_guarded(session.runner, &small, small.seed, &mut (), &Interrupt::default())?;
+    let (size, cost) = shrink::measure_run(&small, &run);
+    if let Some(saved) = saved.filter(|saved| saved.cost < cost) {
+        let note = format!(
+            "The saved scenario ({}) is smaller than the result of this search ({size}), and stays.\n\
+             To replace it, remove the folder {}.\n\n",
+            saved.size,
+            folder.display()
+        );
+        let mut report = saved.report;
+        report["kept_saved_result"] = true.into();
+        return print_result(args, &folder, report, &note, watch.elapsed_seconds(), session);
+    }
+
     let text = copy_referenced_files(shrunk.text.clone(), &files, &mut batch)?;
     let written = scenario_file.write_all(text.as_bytes()).and_then(|()| scenario_file.flush());
     written.map_err(|error| batch.create_file_error(SCENARIO, error))?;
@@ -91,10 +113,11 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     batch.write(results_folder::TIMELINE, |file| {
         file.write_all(timeline.render_page(&run, &notes).as_bytes())
     })?;
-    let path = folder.join(SCENARIO);
-    let mut report = json!({
+    let report = json!({
         "scenario": scenario.name,
         "seed": seed.to_string(),
+        "settings": scenario.fingerprint().to_string(),
+        "kind": shrink::find_reason(&run),
         "check": run.violation().map(|check| check.name),
         "detail": run.violation().and_then(|check| check.detail.as_ref()),
         "original": shrunk.original_size,
@@ -106,15 +129,71 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         "explanation": explanation,
         "runs": shrunk.runs,
     });
-    batch.write("shrink.json", |file| writeln!(file, "{report:#}"))?;
+    batch.write(REPORT, |file| writeln!(file, "{report:#}"))?;
     batch.save_files()?;
-    session.exit_code = ExitCode::Success;
+
     let seconds = watch.elapsed_seconds();
+    let details = if session.quiet { String::new() } else { shrunk.format_report(&explanation, seconds) };
+    print_result(args, &folder, report, &details, seconds, session)
+}
+
+/// The result of an earlier search for the same failure.
+struct SavedResult {
+    /// The content of `shrink.json`, which is an object.
+    report: Value,
+    size: RunSize,
+    cost: f64,
+}
+
+/// Returns `None` unless `folder` has a scenario that was shrunk from `original`, and still fails like `outcome`.
+fn read_saved_result(
+    folder: &Path,
+    original: &Scenario,
+    outcome: &Outcome,
+    session: &CommandContext,
+) -> Result<Option<SavedResult>> {
+    let path = folder.join(SCENARIO);
+    let Ok((saved, _)) =
+        scenario_file::load_scenario_and_files(session.protocols, &path.to_string_lossy(), &[])
+    else {
+        return Ok(None);
+    };
+    let report = fs::read(folder.join(REPORT)).ok().and_then(|text| serde_json::from_slice(&text).ok());
+    let report = Value::Object(report.unwrap_or_default());
+
+    // The reports of earlier versions have no `settings`.
+    let has_same_origin = match report["settings"].as_str() {
+        Some(settings) => original.list_fingerprints().iter().any(|own| own == settings),
+        None => {
+            saved.protocol == original.protocol && saved.bugs.iter().all(|bug| original.bugs.contains(bug))
+        }
+    };
+    if !has_same_origin {
+        return Ok(None);
+    }
+
+    let run = run_guarded(session.runner, &saved, saved.seed, &mut (), &session.interrupt)?;
+    let (size, cost) = shrink::measure_run(&saved, &run);
+    let has_same_reason = shrink::find_reason(&run) == shrink::find_reason(outcome);
+    Ok(has_same_reason.then_some(SavedResult { report, size, cost }))
+}
+
+fn print_result(
+    args: &ShrinkArguments,
+    folder: &Path,
+    mut report: Value,
+    details: &str,
+    seconds: f64,
+    session: &mut CommandContext,
+) -> Result<()> {
+    session.exit_code = ExitCode::Success;
+    let path = folder.join(SCENARIO);
     if args.json {
-        (report["file"], report["wall_seconds"]) = (path.to_string_lossy().into(), seconds.into());
+        report["file"] = path.to_string_lossy().into();
+        report["wall_seconds"] = seconds.into();
         session.write_json(&report)?;
     }
-    let details = if session.quiet { String::new() } else { shrunk.format_report(&explanation, seconds) };
+
     let command = format!("{} run {}", find_program_name(), quote_file_name(&path.to_string_lossy()));
     let page = folder.join(results_folder::TIMELINE).display().to_string();
     let out = session.choose_output_stream();

@@ -5,7 +5,10 @@
 
 use super::elections::{ElectionTracker, EventCounter};
 use super::state_machines::{ReplicaEquality, StateMachineSafety};
-use super::{Election, Monitor, ProtocolEvents, Violations, ensure};
+use super::{
+    Election, Evidence, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents, Violations,
+    ensure,
+};
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, HashTable, NodeId, SimTime};
 
@@ -50,6 +53,20 @@ pub struct LogMonitors {
     pub(super) may_lose_commits: bool,
     events: EventCounter,
     election: ElectionTracker,
+    earlier: Observations<LogEvent>,
+    unreported: Vec<UnreportedEntry>,
+}
+
+/// The last entry of a snapshot, if a crash has discarded the reports of this entry.
+///
+/// The only voter of a cluster appends, commits and compacts an entry in one handler. Its reports wait for the sync
+/// of all these writes, but the snapshot can survive a crash before that sync.
+#[derive(Clone, Copy, Debug)]
+struct UnreportedEntry {
+    index: u64,
+    term: u64,
+    /// Stands for the unknown hash of the log up to the entry.
+    prefix: u64,
 }
 
 impl LogMonitors {
@@ -59,14 +76,77 @@ impl LogMonitors {
         let (logs, invariants) = (vec![NodeLog::default(); nodes as usize], Invariants::new(nodes));
         let (events, election) = (EventCounter::new(nodes), ElectionTracker::new(nodes));
         let violations = Violations::new(Self::CHECKS);
-        LogMonitors { logs, invariants, violations, may_lose_commits: false, events, election }
+        LogMonitors {
+            logs,
+            invariants,
+            violations,
+            may_lose_commits: false,
+            events,
+            election,
+            earlier: Observations::default(),
+            unreported: Vec::new(),
+        }
+    }
+
+    /// Updates the reconstructed log of `node`.
+    #[inline]
+    fn update_log(&mut self, node: NodeId, event: &LogEvent) -> Result<(), Evidence> {
+        let restored_prefix = match *event {
+            LogEvent::Restored { index, term, state } => self.find_snapshot_prefix(node, index, term, state),
+            _ => None,
+        };
+        let log = &mut self.logs[node.index()];
+        if let Err((kind, problem)) = log.apply(event, restored_prefix) {
+            let last_change = self.earlier.find_last(|other, event| other == node && event.changes_log());
+            return Err(Evidence::new(kind, format!("{node} {problem}"))
+                .with_nodes([node])
+                .with_clash(last_change));
+        }
+
+        // A new member may receive the entries that the snapshot covers.
+        if let LogEvent::Appended { index, term, .. } = *event
+            && let Some(unreported) =
+                self.unreported.iter().find(|one| (one.index, one.term) == (index, term))
+            && let Some(entry) = log.entries.last_mut()
+        {
+            entry.prefix = unreported.prefix;
+        }
+        Ok(())
+    }
+
+    /// Returns the hash of the log up to the last entry of a snapshot, because `Restored` events do not contain it.
+    #[cold]
+    fn find_snapshot_prefix(&mut self, node: NodeId, index: u64, term: u64, state: u64) -> Option<u64> {
+        let Invariants { leader_completeness, log_matching, election_safety, .. } = &self.invariants;
+        let committed = leader_completeness.find_committed_entry(index).filter(|_| !self.may_lose_commits);
+        let appended = log_matching.find_first_holder(index, term);
+        let unreported = self.unreported.iter().find(|one| (one.index, one.term) == (index, term));
+        let known = committed
+            .map(|committed| committed.prefix)
+            .or(appended.map(|first| first.entry.prefix))
+            .or(unreported.map(|unreported| unreported.prefix));
+
+        // Only the leader of `term` can hold an entry that no node has reported, and only after a restart.
+        let may_have_led = election_safety.leaders.get(&term).is_none_or(|leader| *leader == node);
+        if known.is_none() && may_have_led && self.logs[node.index()].last_index() == 0 {
+            self.unreported.push(UnreportedEntry { index, term, prefix: state });
+            return Some(state);
+        }
+        known
+    }
+}
+
+impl LogEvent {
+    fn changes_log(&self) -> bool {
+        use LogEvent::{Appended, Recovered, Restored, Truncated};
+        matches!(self, Recovered | Appended { .. } | Truncated { .. } | Restored { .. })
     }
 }
 
 impl Monitor<LogEvent> for LogMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
-        let Invariants { leader_completeness, log_matching, .. } = &self.invariants;
-        let find_committed = |index| leader_completeness.find_committed_entry(index);
+        self.earlier.record(node, event);
+
         let removed_from = match *event {
             LogEvent::Appended { index, .. } => Some(index),
             LogEvent::Truncated { last_index: index } | LogEvent::Restored { index, .. } => Some(index + 1),
@@ -74,20 +154,29 @@ impl Monitor<LogEvent> for LogMonitors {
         };
         let removed = removed_from.and_then(|index| {
             let ObservedEntry { term, prefix } = self.logs[node.index()].entry(index)?;
-            let committed = find_committed(index).filter(|entry| entry.prefix == prefix);
+            let committed = self.invariants.leader_completeness.find_committed_entry(index);
+            let committed = committed.filter(|entry| entry.prefix == prefix);
             Some(RemovedEntry { index, term, committed_in: committed.map(|committed| committed.term) })
         });
-        let log = &mut self.logs[node.index()];
-        let last_index_before = log.last_index();
-        let prefix_at = |index, term| match find_committed(index) {
-            Some(committed) if !self.may_lose_commits => Some(committed.prefix),
-            _ => log_matching.find_first_holder(index, term).map(|first| first.entry.prefix),
-        };
-        let updated = log.apply(event, prefix_at).map_err(|problem| format!("{node} {problem}"));
+        let last_index_before = self.logs[node.index()].last_index();
+        let updated = self.update_log(node, event);
+
         self.events.count_node_event(node, event, removed);
         self.election.observe(at, node, event);
-        let step = ObservedEvent { node, event, logs: &self.logs, last_index_before, removed, updated };
+
+        let earlier = &self.earlier;
+        let step =
+            ObservedEvent { node, event, logs: &self.logs, last_index_before, removed, updated, earlier };
         self.invariants.check(at, &step, &mut self.violations);
+    }
+
+    fn summarize(&self, event: &LogEvent) -> ObservationSummary {
+        let summary = ObservationSummary::new(event);
+        match *event {
+            LogEvent::Role { role, term } => summary.with_role(role, format_args!("term {term}")),
+            LogEvent::Applied { .. } => summary.with_applied_command(),
+            _ => summary,
+        }
     }
 
     fn on_crash(&mut self, at: SimTime, node: NodeId) {
@@ -118,7 +207,22 @@ pub(super) struct ObservedEvent<'a> {
     pub(super) logs: &'a [NodeLog],
     pub(super) last_index_before: u64,
     pub(super) removed: Option<RemovedEntry>,
-    pub(super) updated: Result<(), String>,
+    pub(super) updated: Result<(), Evidence>,
+    pub(super) earlier: &'a Observations<LogEvent>,
+}
+
+impl ObservedEvent<'_> {
+    fn find_election(&self, leader: NodeId, term: u64) -> Option<ObservationId> {
+        let elected = LogEvent::Role { role: Role::Leader, term };
+        self.earlier.find_first(|node, event| node == leader && *event == elected)
+    }
+
+    /// Finds the first commit in `term` that covers `index`.
+    fn find_commit(&self, index: u64, term: u64) -> Option<ObservationId> {
+        self.earlier.find_first(|_, event| {
+            matches!(*event, LogEvent::Committed { index: last, term: own } if last >= index && own == term)
+        })
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -135,7 +239,7 @@ pub(super) trait Invariant: Default {
         Self::default()
     }
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String>;
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence>;
 }
 
 macro_rules! invariants {
@@ -153,7 +257,7 @@ macro_rules! invariants {
             }
 
             fn check(&mut self, at: SimTime, step: &ObservedEvent<'_>, violations: &mut Violations) {
-                $(violations.record_if_violated(at, $invariant::CHECK, self.$field.check(step));)+
+                $(violations.record(at, $invariant::CHECK, self.$field.check(step));)+
             }
         }
     };
@@ -179,10 +283,14 @@ pub(super) struct ElectionSafety {
 impl Invariant for ElectionSafety {
     const CHECK: CheckSpec = CheckSpec { name: "election-safety", doc: "A term has at most one leader." };
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let LogEvent::Role { role: Role::Leader, term } = *step.event else { return Ok(()) };
         let first = *self.leaders.get_or_insert_with(term, || step.node);
-        ensure(first == step.node, || format!("term {term} has two leaders: {first} and {}", step.node))
+        ensure(first == step.node, || {
+            Evidence::new("two-leaders", format!("term {term} has two leaders: {first} and {}", step.node))
+                .with_nodes([first, step.node])
+                .with_clash(step.find_election(first, term))
+        })
     }
 }
 
@@ -214,8 +322,8 @@ impl Invariant for LogMatching {
         doc: "If two logs have an entry with the same index and term, they are equal up to that entry.",
     };
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
-        step.updated.as_ref().map_err(String::clone)?;
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
+        step.updated.as_ref().map_err(Evidence::clone)?;
         let node = step.node;
         let LogEvent::Appended { index, term, .. } = *step.event else { return Ok(()) };
         let Some(entry) = step.logs[node.index()].entry(index) else { return Ok(()) };
@@ -230,7 +338,13 @@ impl Invariant for LogMatching {
         ensure(first.entry.prefix == entry.prefix, || {
             let both =
                 format!("{} and {node} both hold an entry of term {term} at index {index}", first.node);
-            format!("{both}, but their logs differ up to it")
+            let appended = step.earlier.find_first(|holder, event| {
+                holder == first.node
+                    && matches!(*event, LogEvent::Appended { index: i, term: t, .. } if (i, t) == (index, term))
+            });
+            Evidence::new("logs-differ", format!("{both}, but their logs differ up to it"))
+                .with_nodes([first.node, node])
+                .with_clash(appended)
         })
     }
 }
@@ -260,10 +374,10 @@ impl Invariant for LeaderCompleteness {
         doc: "A leader has every entry that was committed in an earlier term.",
     };
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         match *step.event {
-            LogEvent::Role { role: Role::Leader, term } => self.on_election(step.node, term, step.logs)?,
-            LogEvent::Committed { index, term } => self.on_log_commit(step.node, index, term, step.logs)?,
+            LogEvent::Role { role: Role::Leader, term } => self.on_election(step, term)?,
+            LogEvent::Committed { index, term } => self.on_log_commit(step, index, term)?,
             LogEvent::Recovered => self.leaders.retain(|(_, leader)| *leader != step.node),
             _ => {}
         }
@@ -272,45 +386,74 @@ impl Invariant for LeaderCompleteness {
 }
 
 impl LeaderCompleteness {
-    fn on_election(&mut self, node: NodeId, term: u64, logs: &[NodeLog]) -> Result<(), String> {
+    fn on_election(&mut self, step: &ObservedEvent<'_>, term: u64) -> Result<(), Evidence> {
+        let node = step.node;
         self.leaders.retain(|(_, leader)| *leader != node);
         self.leaders.push((term, node));
         let is_earlier = |entry: &Option<CommittedEntry>| entry.is_some_and(|entry| entry.term < term);
         // By log matching, a leader with the last committed entry has all earlier entries.
         let last = self.committed.iter().rposition(is_earlier);
-        last.map_or(Ok(()), |place| self.check_leader_log(node, term, place as u64 + 1, logs))
+        last.map_or(Ok(()), |place| self.check_leader_log(step, node, term, place as u64 + 1))
     }
 
-    fn on_log_commit(&mut self, node: NodeId, index: u64, term: u64, logs: &[NodeLog]) -> Result<(), String> {
+    fn on_log_commit(&mut self, step: &ObservedEvent<'_>, index: u64, term: u64) -> Result<(), Evidence> {
+        let node = step.node;
         if index == 0 {
-            return Err(format!("{node} committed index 0, which is before the first entry"));
+            let message = format!("{node} committed index 0, which is before the first entry");
+            return Err(Evidence::new("commit-outside-log", message).with_nodes([node]));
         }
         let known = self.committed.len() as u64;
         for at in known + 1..=index {
-            let log = &logs[node.index()];
+            let log = &step.logs[node.index()];
             let entry = log.entry(at);
             if entry.is_none() && at >= log.snapshot_index {
-                return Err(format!("{node} committed index {at}, which is not in its log"));
+                let message = format!("{node} committed index {at}, which is not in its log");
+                let last_change = step.earlier.find_last(|other, event| other == node && event.changes_log());
+                return Err(Evidence::new("commit-outside-log", message)
+                    .with_nodes([node])
+                    .with_clash(last_change));
             }
             self.committed.push(entry.map(|entry| CommittedEntry { prefix: entry.prefix, term }));
         }
         if (1..=known).contains(&index) {
-            self.check_leader_log(node, term, index, logs)?;
+            self.check_leader_log(step, node, term, index)?;
             let entries = self.committed[..index as usize].iter_mut().rev().flatten();
             entries.take_while(|entry| entry.term > term).for_each(|entry| entry.term = term);
         }
         let mut later = self.leaders.iter().filter(|(elected, _)| *elected > term);
-        later.try_for_each(|&(elected, leader)| self.check_leader_log(leader, elected, index, logs))
+        later.try_for_each(|&(elected, leader)| self.check_leader_log(step, leader, elected, index))
     }
 
-    fn check_leader_log(&self, node: NodeId, term: u64, index: u64, logs: &[NodeLog]) -> Result<(), String> {
+    fn check_leader_log(
+        &self,
+        step: &ObservedEvent<'_>,
+        node: NodeId,
+        term: u64,
+        index: u64,
+    ) -> Result<(), Evidence> {
         let Some(committed) = self.find_committed_entry(index) else { return Ok(()) };
-        let (log, old) = (&logs[node.index()], committed.term);
-        ensure(log.has_prefix_hash(index, committed.prefix), || match log.entry(index) {
-            Some(_) => format!(
-                "the log of {node}, leader of term {term}, differs up to index {index} from the log committed in term {old}"
-            ),
-            None => format!("{node}, leader of term {term}, lacks index {index}, committed in term {old}"),
+        let log = &step.logs[node.index()];
+
+        ensure(log.has_prefix_hash(index, committed.prefix), || {
+            let leader = format!("{node}, leader of term {term},");
+            let old = committed.term;
+            let evidence = match log.entry(index) {
+                Some(_) => Evidence::new(
+                    "different-entry",
+                    format!(
+                        "the log of {leader} differs up to index {index} from the log committed in term {old}"
+                    ),
+                ),
+                None => Evidence::new(
+                    "missing-entry",
+                    format!("{leader} lacks index {index}, committed in term {old}"),
+                ),
+            };
+
+            // If another node reports the commit late, the election is the earlier observation.
+            let clash =
+                if node == step.node { step.find_commit(index, old) } else { step.find_election(node, term) };
+            evidence.with_nodes([node, step.node]).with_clash(clash)
         })
     }
 
@@ -333,18 +476,23 @@ impl Invariant for LeaderAppendOnly {
         doc: "A leader never replaces or removes entries of its own log.",
     };
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let (log, last) = (&step.logs[step.node.index()], step.last_index_before);
-        let change = match *step.event {
+        let (kind, change) = match *step.event {
             _ if log.first_own_index.is_none() => return Ok(()),
-            LogEvent::Appended { index, .. } if index <= last => format!("replaces index {index} of its log"),
-            LogEvent::Truncated { last_index: end } if end < last => {
-                format!("truncates its log after index {end}")
+            LogEvent::Appended { index, .. } if index <= last => {
+                ("replaced-entry", format!("replaces index {index} of its log"))
             }
-            LogEvent::Restored { .. } => "replaces its log by a snapshot".to_owned(),
+            LogEvent::Truncated { last_index: end } if end < last => {
+                ("truncated-log", format!("truncates its log after index {end}"))
+            }
+            LogEvent::Restored { .. } => ("installed-snapshot", "replaces its log by a snapshot".to_owned()),
             _ => return Ok(()),
         };
-        Err(format!("{} leads term {} and {change}", step.node, log.term))
+
+        Err(Evidence::new(kind, format!("{} leads term {} and {change}", step.node, log.term))
+            .with_nodes([step.node])
+            .with_clash(step.find_election(step.node, log.term)))
     }
 }
 
@@ -356,12 +504,16 @@ impl Invariant for CommitDurability {
     const CHECK: CheckSpec =
         CheckSpec { name: "commit-durability", doc: "A node never loses a committed entry that it holds." };
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let (node, now) = (step.node, step.logs[step.node.index()].term);
         match step.removed {
-            Some(RemovedEntry { index, committed_in: Some(term), .. }) if now >= term => Err(format!(
-                "{node} truncates its log at index {index} in term {now}, but that index was committed in term {term}"
-            )),
+            Some(RemovedEntry { index, committed_in: Some(term), .. }) if now >= term => {
+                let truncates = format!("{node} truncates its log at index {index} in term {now}");
+                let message = format!("{truncates}, but that index was committed in term {term}");
+                Err(Evidence::new("removed-entry", message)
+                    .with_nodes([node])
+                    .with_clash(step.find_commit(index, term)))
+            }
             _ => Ok(()),
         }
     }
@@ -382,7 +534,7 @@ impl Invariant for OnePendingMembershipChange {
         OnePendingMembershipChange { changes: vec![Vec::new(); nodes as usize], committed: 0 }
     }
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let (node, changes) = (step.node, &mut self.changes[step.node.index()]);
         match *step.event {
             LogEvent::Recovered | LogEvent::Restored { .. } => changes.clear(),
@@ -395,7 +547,14 @@ impl Invariant for OnePendingMembershipChange {
                 changes.push(index);
                 if let Some(before) = before {
                     let change = format!("{node} changes the members at index {index}");
-                    return Err(format!("{change} while the change at index {before} is not committed"));
+                    let message = format!("{change} while the change at index {before} is not committed");
+                    let pending = step.earlier.find_last(|other, event| {
+                        other == node
+                            && matches!(*event, LogEvent::Configured { index, .. } if index == before)
+                    });
+                    return Err(Evidence::new("two-pending-changes", message)
+                        .with_nodes([node])
+                        .with_clash(pending));
                 }
             }
             LogEvent::Role { .. } | LogEvent::Follows { .. } | LogEvent::Applied { .. } => {}
@@ -422,8 +581,13 @@ pub(super) struct ObservedEntry {
 }
 
 impl NodeLog {
-    /// `prefix_at` returns the hash of the log up to an entry. `Restored` events contain no hash of the log.
-    fn apply(&mut self, event: &LogEvent, prefix_at: impl Fn(u64, u64) -> Option<u64>) -> Result<(), String> {
+    /// `restored_prefix` is the hash of the log up to the snapshot of a `Restored` event. An error has the kind of
+    /// the violation, and its message without the subject.
+    fn apply(
+        &mut self,
+        event: &LogEvent,
+        restored_prefix: Option<u64>,
+    ) -> Result<(), (&'static str, String)> {
         match *event {
             LogEvent::Recovered => *self = NodeLog { term: self.term, ..NodeLog::default() },
             LogEvent::Role { role, term } => {
@@ -431,8 +595,10 @@ impl NodeLog {
                 (self.term, self.first_own_index) = (term, (role == Role::Leader).then_some(first));
             }
             LogEvent::Restored { index, term, .. } => {
-                let prefix = prefix_at(index, term).ok_or_else(|| {
-                    format!("installed a snapshot up to index {index}, but no log contained that entry")
+                let prefix = restored_prefix.ok_or_else(|| {
+                    let problem =
+                        format!("installed a snapshot up to index {index}, but no log contained that entry");
+                    ("unknown-snapshot", problem)
                 })?;
                 (self.snapshot_index, self.snapshot_entry) = (index, Some(ObservedEntry { term, prefix }));
                 self.entries.clear();
@@ -440,7 +606,10 @@ impl NodeLog {
             LogEvent::Appended { index, term, digest } => {
                 let (first, last) = (self.snapshot_index + 1, self.last_index());
                 if !(first..=last + 1).contains(&index) {
-                    return Err(format!("appended index {index} to a log from {first} to {last}"));
+                    return Err((
+                        "append-outside-log",
+                        format!("appended index {index} to a log from {first} to {last}"),
+                    ));
                 }
                 self.entries.truncate((index - first) as usize);
                 let before = self.entries.last().or(self.snapshot_entry.as_ref());
@@ -453,7 +622,8 @@ impl NodeLog {
             LogEvent::Truncated { last_index } => {
                 let (first, last) = (self.snapshot_index, self.last_index());
                 if !(first..=last).contains(&last_index) {
-                    return Err(format!("truncated index {last_index} of a log that ends at {last}"));
+                    let problem = format!("truncated index {last_index} of a log that ends at {last}");
+                    return Err(("truncation-outside-log", problem));
                 }
                 self.entries.truncate((last_index - first) as usize);
             }
@@ -656,9 +826,25 @@ mod tests {
         assert!(find_violations(&[before.as_slice(), &held, &own(2)].concat()).is_empty());
         let others = [(1, restored(2, 5))];
         assert!(find_violations(&[before.as_slice(), &held, &own(2), &others].concat()).is_empty());
-        assert_eq!(find_violations(&[before.as_slice(), &held, &own(3)].concat()), [LogMatching::CHECK.name]);
+        let follower = [(1, LogEvent::Recovered), (1, restored(3, 5))];
+        assert_eq!(
+            find_violations(&[before.as_slice(), &held, &follower].concat()),
+            [LogMatching::CHECK.name]
+        );
         let more = [(0, new_append_event(2, 1, 8)), (1, restored(1, 1)), (1, new_append_event(2, 1, 9))];
         assert_eq!(find_violations(&[before.as_slice(), &more].concat()), [LogMatching::CHECK.name]);
+    }
+
+    #[test]
+    fn only_voter_may_restart_from_an_unreported_snapshot() {
+        let restored = LogEvent::Restored { index: 1, term: 1, state: 5 };
+        let restart = [(0, LogEvent::Recovered), (0, restored), (0, new_append_event(2, 2, 8))];
+        let by_snapshot = [(1, restored), (1, new_append_event(2, 2, 8))];
+        let by_entries = [(2, new_append_event(1, 1, 7)), (2, new_append_event(2, 2, 8))];
+        assert!(find_violations(&[restart.as_slice(), &by_snapshot, &by_entries].concat()).is_empty());
+
+        let differs = [(1, restored), (1, new_append_event(2, 2, 9))];
+        assert_eq!(find_violations(&[restart.as_slice(), &differs].concat()), [LogMatching::CHECK.name]);
     }
 
     #[test]

@@ -10,17 +10,26 @@
 //! | [`PrimarySecondaryMonitors`] | [`PrimarySecondaryEvent`] | primary/secondary replication |
 //!
 //! [`RoleMonitors`] checks a cluster with several roles.
+//!
+//! An invariant describes a violation with [`Evidence`]: its kind, its nodes, and the earlier [`Observations`] that
+//! clash. Sweeps, the shrinker and explanations use only this data, and never the message.
 
+mod cause;
 mod elections;
 mod log;
+mod observations;
 mod primary_secondary;
 mod registers;
 mod roles;
 mod slots;
 mod state_machines;
 
+pub(crate) use cause::CaughtPanic;
+pub use cause::{Cause, Evidence};
 pub use elections::{Election, ProtocolEvents};
 pub use log::{LogEvent, LogMonitors, Role};
+pub(crate) use observations::ObservationMeaning;
+pub use observations::{ObservationId, ObservationSummary, Observations};
 pub use primary_secondary::{AcknowledgementMode, PrimarySecondaryEvent, PrimarySecondaryMonitors};
 pub(crate) use registers::WriteLog;
 pub use registers::{Incarnation, RegisterEvent, RegisterMonitors, Tag};
@@ -50,14 +59,17 @@ use crate::base::{NodeId, SimTime};
 /// monitor.observe(SimTime::ZERO, NodeId(2), &11);
 /// assert_eq!(monitor.violation("max-ten").unwrap().detail, "n2 has the value 11");
 /// ```
+///
+/// The example of [`Observations`] also gives a violation its kind and its clashing observations.
 pub trait Monitor<O> {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &O);
 
     fn on_crash(&mut self, _at: SimTime, _node: NodeId) {}
 
-    /// If a monitor does not implement this function, its violations are ignored.
+    /// If a monitor does not implement this function, the checks that the protocol declares are `unknown`.
     fn violations(&self) -> &Violations {
-        static NONE: Violations = Violations { names: Vec::new(), found: Vec::new(), ignores_others: false };
+        static NONE: Violations =
+            Violations { names: Vec::new(), found: Vec::new(), causes: Vec::new(), ignores_others: false };
         &NONE
     }
 
@@ -71,6 +83,21 @@ pub trait Monitor<O> {
 
     fn violation(&self, invariant: &str) -> Option<&Violation> {
         self.violations().found.iter().find(|violation| violation.invariant == invariant)
+    }
+
+    /// Returns the cause of [`Self::violation`].
+    fn cause(&self, invariant: &str) -> Option<&Cause> {
+        self.violations().causes.iter().find(|cause| cause.check == invariant)
+    }
+
+    /// True if the declared checks that [`Self::names`] lacks do not apply to this run. See [`Violations::only`].
+    fn omits_checks(&self) -> bool {
+        self.violations().ignores_others
+    }
+
+    /// Tells a timeline what `event` means. Other runs never call this function.
+    fn summarize(&self, event: &O) -> ObservationSummary {
+        ObservationSummary::new(event)
     }
 
     /// By the end of a run, each node must apply all entries that any node applied before the time `since`.
@@ -118,6 +145,8 @@ pub struct Violation {
 pub struct Violations {
     names: Vec<&'static str>,
     found: Vec<Violation>,
+    /// `causes[i]` is the cause of `found[i]`.
+    causes: Vec<Cause>,
     /// With some settings, a protocol does not guarantee all invariants that its monitor checks.
     ignores_others: bool,
 }
@@ -128,31 +157,69 @@ impl Violations {
         Violations { names: checks.iter().map(|check| check.name).collect(), ..Violations::default() }
     }
 
-    /// Ignores the violations of all checks that `checks` does not contain.
+    /// Only `checks` apply to the settings of this run. Other checks are not listed, and their violations are ignored.
     pub fn only(checks: &[CheckSpec]) -> Self {
         Violations { ignores_others: true, ..Violations::new(checks) }
     }
 
     #[inline]
-    pub fn record_if_violated(&mut self, at: SimTime, check: CheckSpec, result: Result<(), String>) {
-        if let Err(detail) = result {
-            self.record_violation(Violation { invariant: check.name, at, detail });
+    pub fn record(&mut self, at: SimTime, check: CheckSpec, result: Result<(), Evidence>) {
+        if let Err(evidence) = result {
+            self.record_evidence(at, check.name, evidence);
         }
     }
 
+    /// Records a violation without [`Evidence`]. All violations of `check` are then of one kind, and an explanation
+    /// shows only the violating observation.
+    #[inline]
+    pub fn record_if_violated(&mut self, at: SimTime, check: CheckSpec, result: Result<(), String>) {
+        self.record(at, check, result.map_err(|detail| Evidence::new(check.name, detail)));
+    }
+
     #[cold]
-    fn record_violation(&mut self, violation: Violation) {
+    fn record_evidence(&mut self, at: SimTime, invariant: &'static str, evidence: Evidence) {
+        let (detail, cause) = evidence.into_message_and_cause(invariant);
+        self.add(Violation { invariant, at, detail }, cause);
+    }
+
+    /// Copies the violations of the monitor of a role or group. `translate` converts its node ids to those of the
+    /// cluster, and `prefix` precedes each message.
+    #[cold]
+    pub(crate) fn copy_from<O>(
+        &mut self,
+        monitor: &impl Monitor<O>,
+        prefix: &str,
+        translate: impl Fn(NodeId) -> NodeId,
+    ) {
+        for violation in monitor.names().iter().filter_map(|name| monitor.violation(name)) {
+            let mut cause = find_cause(monitor, violation);
+            cause.nodes = cause.nodes.iter().copied().map(&translate).collect();
+
+            let detail = format!("{prefix}{}", violation.detail);
+            self.add(Violation { detail, ..*violation }, cause);
+        }
+    }
+
+    fn add(&mut self, violation: Violation, cause: Cause) {
         if !self.ignores_others && !self.names.contains(&violation.invariant) {
             self.names.push(violation.invariant);
         }
+
         let is_known = self.found.iter().any(|known| known.invariant == violation.invariant);
         if !is_known && self.names.contains(&violation.invariant) {
             self.found.push(violation);
+            self.causes.push(cause);
         }
     }
 }
 
+/// A monitor that implements `Monitor::violation` itself may know no cause.
+pub(crate) fn find_cause<O>(monitor: &impl Monitor<O>, violation: &Violation) -> Cause {
+    let check = violation.invariant;
+    monitor.cause(check).cloned().unwrap_or_else(|| Cause::new(check, check))
+}
+
 #[inline]
-fn ensure(holds: bool, describe: impl FnOnce() -> String) -> Result<(), String> {
+fn ensure(holds: bool, describe: impl FnOnce() -> Evidence) -> Result<(), Evidence> {
     if holds { Ok(()) } else { Err(describe()) }
 }

@@ -4,7 +4,10 @@ use super::log::{
     CommitDurability, ElectionSafety, Invariant, LeaderAppendOnly, LeaderCompleteness, LogMatching, NodeLog,
 };
 use super::state_machines::{ReplicaConvergence, ReplicaEquality, StateMachineSafety};
-use super::{Election, LogEvent, LogMonitors, Monitor, ProtocolEvents, Violations, ensure};
+use super::{
+    Election, Evidence, LogEvent, LogMonitors, Monitor, ObservationId, ObservationSummary, Observations,
+    ProtocolEvents, Violations, ensure,
+};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::concat_slices;
@@ -42,7 +45,10 @@ pub struct PrimarySecondaryMonitors {
     in_sync: Option<InSyncReplicaCompleteness>,
     failover: FailoverGracePeriod,
     convergence: ReplicaConvergence,
+    earlier: EarlierEvents,
 }
+
+type EarlierEvents = Observations<PrimarySecondaryEvent>;
 
 impl PrimarySecondaryMonitors {
     const LOSSY_CHECKS: &'static [CheckSpec] =
@@ -74,23 +80,32 @@ impl PrimarySecondaryMonitors {
         log.may_lose_commits = acknowledgement == AcknowledgementMode::Lossy;
         let failover = FailoverGracePeriod(vec![None; nodes as usize]);
         let convergence = ReplicaConvergence::new(replicas);
-        PrimarySecondaryMonitors { log, replicas, in_sync, failover, convergence }
+        PrimarySecondaryMonitors {
+            log,
+            replicas,
+            in_sync,
+            failover,
+            convergence,
+            earlier: Observations::default(),
+        }
     }
 }
 
 impl Monitor<PrimarySecondaryEvent> for PrimarySecondaryMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &PrimarySecondaryEvent) {
+        self.earlier.record(node, event);
+
         if let PrimarySecondaryEvent::Log(event) = event
             && node.0 < self.replicas
         {
             self.log.observe(at, node, event);
             self.convergence.on_log_event(at, node, event);
         }
-        let failover = self.failover.check(node, event);
-        self.log.violations.record_if_violated(at, FailoverGracePeriod::CHECK, failover);
+        let failover = self.failover.check(node, event, &self.earlier);
+        self.log.violations.record(at, FailoverGracePeriod::CHECK, failover);
         if let Some(in_sync) = &mut self.in_sync {
-            let completeness = in_sync.check(node, *event, &self.log);
-            self.log.violations.record_if_violated(at, InSyncReplicaCompleteness::CHECK, completeness);
+            let completeness = in_sync.check(node, *event, &self.log, &self.earlier);
+            self.log.violations.record(at, InSyncReplicaCompleteness::CHECK, completeness);
         }
     }
 
@@ -103,6 +118,13 @@ impl Monitor<PrimarySecondaryEvent> for PrimarySecondaryMonitors {
 
     fn violations(&self) -> &Violations {
         &self.log.violations
+    }
+
+    fn summarize(&self, event: &PrimarySecondaryEvent) -> ObservationSummary {
+        match event {
+            PrimarySecondaryEvent::Log(event) => self.log.summarize(event),
+            _ => ObservationSummary::new(event),
+        }
     }
 
     fn convergence(&self, since: SimTime, nodes: &[NodeId]) -> Option<Result<(), String>> {
@@ -149,12 +171,20 @@ impl InSyncReplicaCompleteness {
         InSyncReplicaCompleteness { revision: 1, in_sync: u64::MAX, incomplete: 0, min_in_sync, last_lost }
     }
 
-    fn check(&mut self, node: NodeId, event: PrimarySecondaryEvent, log: &LogMonitors) -> Result<(), String> {
+    fn check(
+        &mut self,
+        node: NodeId,
+        event: PrimarySecondaryEvent,
+        log: &LogMonitors,
+        earlier: &EarlierEvents,
+    ) -> Result<(), Evidence> {
         let (logs, latest) = (&log.logs, self.revision);
         match event {
             PrimarySecondaryEvent::Assigned { revision, in_sync, primary, .. } if revision > latest => {
                 if let Some(primary) = primary.filter(|primary| in_sync & node_bit(*primary) == 0) {
-                    return Err(format!("{primary} is the primary of revision {revision}, but not in sync"));
+                    let message = format!("{primary} is the primary of revision {revision}, but not in sync");
+                    let evidence = Evidence::new("primary-not-in-sync", message).with_nodes([primary]);
+                    return Err(evidence.with_clash(self.find_assignment(earlier)));
                 }
                 (self.revision, self.in_sync) = (revision, in_sync);
             }
@@ -167,7 +197,7 @@ impl InSyncReplicaCompleteness {
             PrimarySecondaryEvent::Log(LogEvent::Committed { index, .. }) => {
                 let first_own_index = logs.get(node.index()).and_then(|log| log.first_own_index);
                 if first_own_index.is_some_and(|first| index > first) {
-                    self.check_replica_count(node, index, logs)?;
+                    self.check_replica_count(node, index, logs, earlier)?;
                 }
             }
             _ => return Ok(()),
@@ -180,14 +210,42 @@ impl InSyncReplicaCompleteness {
         let Some((replica, log)) = incomplete else { return Ok(()) };
         let member = format!("{replica} is in the in-sync set of revision {}", self.revision);
         let last = log.last_index();
-        Err(match log.entry(index) {
-            Some(_) => format!("{member}, but its log up to index {index} differs from the acknowledged one"),
-            None => format!("{member}, but lacks the acknowledged index {index}: its log ends at {last}"),
+        let evidence = match log.entry(index) {
+            Some(_) => Evidence::new(
+                "different-entry",
+                format!("{member}, but its log up to index {index} differs from the acknowledged one"),
+            ),
+            None => Evidence::new(
+                "missing-entry",
+                format!("{member}, but lacks the acknowledged index {index}: its log ends at {last}"),
+            ),
+        };
+
+        let clash = match event {
+            PrimarySecondaryEvent::Log(_) => self.find_assignment(earlier),
+            _ => earlier.find_first(|replica, event| {
+                replica.index() < logs.len()
+                    && matches!(*event, PrimarySecondaryEvent::Log(LogEvent::Committed { index: last, .. }) if last >= index)
+            }),
+        };
+        Err(evidence.with_nodes([replica, node]).with_clash(clash))
+    }
+
+    /// Finds the latest report of the current in-sync set.
+    fn find_assignment(&self, earlier: &EarlierEvents) -> Option<ObservationId> {
+        earlier.find_last(|_, event| {
+            matches!(*event, PrimarySecondaryEvent::Assigned { revision, .. } if revision == self.revision)
         })
     }
 
     /// Replicas that lost an entry together with their disks still count as holders of the entry.
-    fn check_replica_count(&self, primary: NodeId, index: u64, logs: &[NodeLog]) -> Result<(), String> {
+    fn check_replica_count(
+        &self,
+        primary: NodeId,
+        index: u64,
+        logs: &[NodeLog],
+        earlier: &EarlierEvents,
+    ) -> Result<(), Evidence> {
         let required = self.min_in_sync;
         let Some(entry) = logs[primary.index()].entry(index).filter(|_| required > 1) else { return Ok(()) };
         let is_holder = |(replica, log): &(NodeId, &NodeLog)| {
@@ -196,7 +254,12 @@ impl InSyncReplicaCompleteness {
         };
         let holders = (0..).map(NodeId).zip(logs).filter(is_holder).count();
         ensure(holders >= required as usize, || {
-            format!("{primary} acknowledges index {index} on {holders} replicas, but {required} are required")
+            let message = format!(
+                "{primary} acknowledges index {index} on {holders} replicas, but {required} are required"
+            );
+            Evidence::new("too-few-replicas", message)
+                .with_nodes([primary])
+                .with_clash(self.find_assignment(earlier))
         })
     }
 }
@@ -225,7 +288,12 @@ impl FailoverGracePeriod {
               for `first_grace` instead.",
     };
 
-    fn check(&mut self, node: NodeId, event: &PrimarySecondaryEvent) -> Result<(), String> {
+    fn check(
+        &mut self,
+        node: NodeId,
+        event: &PrimarySecondaryEvent,
+        earlier: &EarlierEvents,
+    ) -> Result<(), Evidence> {
         let nodes = self.0.len();
         let heartbeats = &mut self.0[node.index()];
         match *event {
@@ -237,16 +305,33 @@ impl FailoverGracePeriod {
             }
             PrimarySecondaryEvent::Deposes { node: primary, clock, grace } => {
                 let Some(ReceivedHeartbeats { since, first_grace, last }) = heartbeats else {
-                    return Err(format!("{node} replaces {primary}, but is not the leading supervisor"));
+                    let message = format!("{node} replaces {primary}, but is not the leading supervisor");
+                    return Err(Evidence::new("not-supervising", message).with_nodes([node, primary]));
                 };
-                let (start, at, grace, why) = match last[primary.index()] {
+                let (kind, start, at, grace, why) = match last[primary.index()] {
                     Some((_, false)) => return Ok(()),
-                    Some((at, true)) => ("its last heartbeat", at, grace, ""),
-                    None => ("its own election", *since, *first_grace, " for the first heartbeat"),
+                    Some((at, true)) => ("before-grace", "its last heartbeat", at, grace, ""),
+                    None => (
+                        "before-first-grace",
+                        "its own election",
+                        *since,
+                        *first_grace,
+                        " for the first heartbeat",
+                    ),
                 };
                 let wait = clock.since(at);
                 return ensure(wait >= grace, || {
-                    format!("{node} replaces {primary} {wait} after {start}, but must wait for {grace}{why}")
+                    let message = format!(
+                        "{node} replaces {primary} {wait} after {start}, but must wait for {grace}{why}"
+                    );
+                    let start_of_wait = earlier.find_last(|supervisor, event| match *event {
+                        PrimarySecondaryEvent::Supervises { .. } => supervisor == node,
+                        PrimarySecondaryEvent::Heard { node: sender, .. } => {
+                            supervisor == node && sender == primary
+                        }
+                        _ => false,
+                    });
+                    Evidence::new(kind, message).with_nodes([node, primary]).with_clash(start_of_wait)
                 });
             }
             _ => {}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
-use super::{Monitor, Violations, ensure};
+use super::{Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations, ensure};
 use crate::base::keys::CheckSpec;
 use crate::base::{HashTable, NodeId, SimTime};
 
@@ -107,6 +107,7 @@ pub struct RegisterMonitors {
     answered: BTreeMap<u32, Tag>,
     violations: Violations,
     write_log: Option<WriteLog>,
+    earlier: Observations<RegisterEvent>,
 }
 
 /// The `Tagged` and `Holds` events of a run.
@@ -137,13 +138,15 @@ impl RegisterMonitors {
         let old = *self.values.get_or_insert_with((key, tag), || new);
         let has_one_value = ensure(old == new, || {
             let holds = format!("{node} holds value {new} under tag {tag:?} of key {key}");
-            format!("{holds}, but this tag belongs to value {old}")
+            Evidence::new("two-values", format!("{holds}, but this tag belongs to value {old}"))
+                .with_nodes([node])
+                .with_clash(self.find_holder(key, tag, |_| true))
         });
-        self.violations.record_if_violated(at, ONE_VALUE, has_one_value);
+        self.violations.record(at, ONE_VALUE, has_one_value);
         let replica = &mut self.replicas[node.index()];
         let before =
             replica.recovered.as_mut().unwrap_or(&mut replica.tags).insert(key, tag).unwrap_or_default();
-        self.violations.record_if_violated(at, MONOTONE_TAGS, check_tag_order(node, key, before, tag));
+        self.violations.record(at, MONOTONE_TAGS, self.check_tag_order(node, key, before, tag));
     }
 
     /// After a disk loss, a write quorum must still hold the newest value that clients have read or written.
@@ -153,22 +156,46 @@ impl RegisterMonitors {
         if std::mem::take(&mut replica.has_lost_disk) {
             for (key, tag) in &self.answered {
                 let is_held = self.check_quorum_holds_tag(*key, *tag);
-                self.violations.record_if_violated(at, HELD_BY_QUORUM, is_held);
+                self.violations.record(at, HELD_BY_QUORUM, is_held);
             }
             return;
         }
         for (key, before) in before {
-            let now = replica.tags.get(&key).copied().unwrap_or_default();
-            self.violations.record_if_violated(at, MONOTONE_TAGS, check_tag_order(node, key, before, now));
+            let now = self.replicas[node.index()].tags.get(&key).copied().unwrap_or_default();
+            self.violations.record(at, MONOTONE_TAGS, self.check_tag_order(node, key, before, now));
         }
     }
 
-    fn check_quorum_holds_tag(&self, key: u32, tag: Tag) -> Result<(), String> {
+    fn check_quorum_holds_tag(&self, key: u32, tag: Tag) -> Result<(), Evidence> {
         let holds = |replica: &ReplicaTags| replica.tags.get(&key).is_some_and(|held| *held >= tag);
         let count = self.replicas.iter().filter(|replica| replica.has_lost_disk || holds(replica)).count();
         ensure(tag == Tag::NONE || count >= self.write_quorum, || {
             let holders = format!("{count} of {} required nodes", self.write_quorum);
-            format!("a client read or wrote tag {tag:?} of key {key}, but only {holders} hold it")
+            let message =
+                format!("a client read or wrote tag {tag:?} of key {key}, but only {holders} hold it");
+            let lacking = (0..).map(NodeId).zip(&self.replicas).filter(|(_, replica)| !holds(replica));
+            Evidence::new("too-few-holders", message)
+                .with_nodes(lacking.map(|(node, _)| node))
+                .with_clash(self.find_holder(key, tag, |_| true))
+        })
+    }
+
+    fn check_tag_order(&self, node: NodeId, key: u32, before: Tag, now: Tag) -> Result<(), Evidence> {
+        ensure(now >= before, || {
+            let (kind, held) = match now {
+                Tag::NONE => ("lost-register", "nothing".to_owned()),
+                _ => ("lower-tag", format!("tag {now:?}")),
+            };
+            Evidence::new(kind, format!("{node} holds {held} of key {key}, but held tag {before:?} before"))
+                .with_nodes([node])
+                .with_clash(self.find_holder(key, before, |holder| holder == node))
+        })
+    }
+
+    fn find_holder(&self, key: u32, tag: Tag, selects: impl Fn(NodeId) -> bool) -> Option<ObservationId> {
+        self.earlier.find_first(|node, event| {
+            selects(node)
+                && matches!(*event, RegisterEvent::Holds { key: k, tag: t, .. } if (k, t) == (key, tag))
         })
     }
 }
@@ -180,6 +207,7 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
         {
             log.lock().expect("a run has one thread").push(*event);
         }
+        self.earlier.record(node, event);
 
         match *event {
             RegisterEvent::Started => self.replicas[node.index()].recovered = Some(BTreeMap::new()),
@@ -190,14 +218,19 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
                 let first = *self.writes.get_or_insert_with(write, || tag);
                 let has_one_tag = ensure(first == tag, || {
                     let repeats = format!("{node} repeats a write to key {key} under tag {tag:?}");
-                    format!("{repeats}, but the write already has tag {first:?}")
+                    let tagged = self.earlier.find_first(
+                        |_, event| matches!(*event, RegisterEvent::Tagged { write: own, .. } if own == write),
+                    );
+                    Evidence::new("two-tags", format!("{repeats}, but the write already has tag {first:?}"))
+                        .with_nodes([node])
+                        .with_clash(tagged)
                 });
-                self.violations.record_if_violated(at, ONE_TAG, has_one_tag);
+                self.violations.record(at, ONE_TAG, has_one_tag);
             }
             RegisterEvent::Answered { key, tag } => {
                 let latest = self.answered.entry(key).or_default();
                 *latest = tag.max(*latest);
-                self.violations.record_if_violated(at, HELD_BY_QUORUM, self.check_quorum_holds_tag(key, tag));
+                self.violations.record(at, HELD_BY_QUORUM, self.check_quorum_holds_tag(key, tag));
             }
         }
     }
@@ -205,13 +238,15 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
     fn violations(&self) -> &Violations {
         &self.violations
     }
-}
 
-fn check_tag_order(node: NodeId, key: u32, before: Tag, now: Tag) -> Result<(), String> {
-    ensure(now >= before, || {
-        let held = if now == Tag::NONE { "nothing".to_owned() } else { format!("tag {now:?}") };
-        format!("{node} holds {held} of key {key}, but held tag {before:?} before")
-    })
+    fn summarize(&self, event: &RegisterEvent) -> ObservationSummary {
+        use RegisterEvent::{Answered, Blank, Holds, Started, Tagged, Whole};
+        let summary = ObservationSummary::new(event);
+        match *event {
+            Holds { key, .. } | Tagged { key, .. } | Answered { key, .. } => summary.with_key(i64::from(key)),
+            Started | Blank | Whole => summary,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -2,9 +2,9 @@
 
 use std::cell::OnceCell;
 
-use super::{Election, Monitor, ProtocolEvents, Violation, Violations};
-use crate::base::{NodeId, SimTime};
-use crate::process::{Either, renumber_nodes_in_text};
+use super::{Election, Monitor, ObservationSummary, ProtocolEvents, Violations};
+use crate::base::{NodeId, SimTime, name_nodes_of_role};
+use crate::process::Either;
 
 /// Uses a separate monitor for each role of a cluster. See the [example](crate::process::TwoRoles).
 ///
@@ -17,27 +17,22 @@ pub struct RoleMonitors<A, B> {
     first_nodes: u32,
     names: OnceCell<Vec<&'static str>>,
     violations: Violations,
-    /// For each role, the number of violations that `violations` already contains.
-    merged: [usize; 2],
 }
 
 impl<A, B> RoleMonitors<A, B> {
     /// `first_nodes` is the number of nodes with the first role.
     pub fn new(first: A, second: B, first_nodes: u32) -> Self {
-        let (names, violations) = (OnceCell::new(), Violations::default());
-        RoleMonitors { first, second, first_nodes, names, violations, merged: [0; 2] }
+        RoleMonitors { first, second, first_nodes, names: OnceCell::new(), violations: Violations::default() }
     }
 }
 
-/// Monitors append new violations to their lists, so only the end of each list is copied.
-fn merge_new_violations<E, F, A: Monitor<E>, B: Monitor<F>>(all: &mut RoleMonitors<A, B>) {
-    let roles = [(all.first.violations(), 0), (all.second.violations(), all.first_nodes)];
-    for ((role, first_node), merged) in roles.into_iter().zip(&mut all.merged) {
-        for violation in &role.found[*merged..] {
-            let detail = renumber_nodes_in_text(&violation.detail, first_node);
-            all.violations.found.push(Violation { detail, ..violation.clone() });
-        }
-        *merged = role.found.len();
+#[inline]
+fn copy_violations<E, F, A: Monitor<E>, B: Monitor<F>>(all: &mut RoleMonitors<A, B>) {
+    if all.first.is_violated() {
+        all.violations.copy_from(&all.first, "", |node| node);
+    }
+    if all.second.is_violated() {
+        all.violations.copy_from(&all.second, "", |node| NodeId(node.0 + all.first_nodes));
     }
 }
 
@@ -45,17 +40,20 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
     fn observe(&mut self, at: SimTime, node: NodeId, event: &Either<E, F>) {
         match event {
             Either::First(event) => self.first.observe(at, node, event),
-            Either::Second(event) => self.second.observe(at, NodeId(node.0 - self.first_nodes), event),
+            Either::Second(event) => {
+                let node = NodeId(node.0 - self.first_nodes);
+                name_nodes_of_role(self.first_nodes, || self.second.observe(at, node, event));
+            }
         }
-        merge_new_violations::<E, F, A, B>(self);
+        copy_violations::<E, F, A, B>(self);
     }
 
     fn on_crash(&mut self, at: SimTime, node: NodeId) {
         match node.0.checked_sub(self.first_nodes) {
-            Some(node) => self.second.on_crash(at, NodeId(node)),
+            Some(node) => name_nodes_of_role(self.first_nodes, || self.second.on_crash(at, NodeId(node))),
             None => self.first.on_crash(at, node),
         }
-        merge_new_violations::<E, F, A, B>(self);
+        copy_violations::<E, F, A, B>(self);
     }
 
     fn violations(&self) -> &Violations {
@@ -71,11 +69,21 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
         })
     }
 
+    fn omits_checks(&self) -> bool {
+        self.first.omits_checks() || self.second.omits_checks()
+    }
+
+    fn summarize(&self, event: &Either<E, F>) -> ObservationSummary {
+        match event {
+            Either::First(event) => self.first.summarize(event),
+            Either::Second(event) => self.second.summarize(event),
+        }
+    }
+
     fn convergence(&self, since: SimTime, nodes: &[NodeId]) -> Option<Result<(), String>> {
         let (first, second): (Vec<NodeId>, Vec<_>) = nodes.iter().partition(|node| node.0 < self.first_nodes);
         let second: Vec<NodeId> = second.iter().map(|node| NodeId(node.0 - self.first_nodes)).collect();
-        let renumber = |detail: String| renumber_nodes_in_text(&detail, self.first_nodes);
-        let second = self.second.convergence(since, &second).map(|result| result.map_err(renumber));
+        let second = name_nodes_of_role(self.first_nodes, || self.second.convergence(since, &second));
         self.first.convergence(since, &first).into_iter().chain(second).reduce(Result::and)
     }
 
@@ -111,6 +119,7 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
 mod tests {
     use super::*;
     use crate::base::keys::CheckSpec;
+    use crate::monitor::{LogEvent, LogMonitors, Role};
 
     const CHECK: CheckSpec = CheckSpec { name: "no-crash", doc: "No node crashes." };
 
@@ -135,6 +144,19 @@ mod tests {
         roles.on_crash(SimTime::ZERO, NodeId(3));
         assert_eq!(roles.names(), ["no-crash"]);
         assert_eq!(roles.violation("no-crash").unwrap().detail, "n3 crashed");
+    }
+
+    #[test]
+    fn cause_has_the_node_ids_of_the_cluster() {
+        let mut monitors = RoleMonitors::new((), RoleMonitors::new((), LogMonitors::new(2), 1), 2);
+        let roles: &mut dyn Monitor<Either<(), Either<(), LogEvent>>> = &mut monitors;
+        let elected = Either::Second(Either::Second(LogEvent::Role { role: Role::Leader, term: 1 }));
+        for node in [NodeId(4), NodeId(3)] {
+            roles.observe(SimTime::ZERO, node, &elected);
+        }
+
+        assert_eq!(roles.cause("election-safety").unwrap().nodes, [NodeId(4), NodeId(3)]);
+        assert!(roles.violation("election-safety").unwrap().detail.contains("n4"));
     }
 
     #[test]

@@ -3,7 +3,10 @@
 use super::elections::EventCounter;
 use super::log::{Invariant, ObservedEvent};
 use super::state_machines::{ReplicaEquality, StateMachineSafety, entry_or_default};
-use super::{LogEvent, Monitor, ProtocolEvents, Role, Violations, ensure};
+use super::{
+    Evidence, LogEvent, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents, Role,
+    Violations,
+};
 use crate::base::keys::CheckSpec;
 use crate::base::{Ballot, HashTable, NodeId, SimTime};
 use crate::concat_slices;
@@ -65,6 +68,9 @@ pub struct SlotMonitors {
     violations: Violations,
     counter: EventCounter,
     ballots_led: HashTable<Ballot, ()>,
+    earlier: Observations<SlotEvent>,
+    /// The observations in the form that the invariants of state machines know.
+    earlier_as_log: Observations<LogEvent>,
 }
 
 #[derive(Clone, Default, Debug)]
@@ -101,12 +107,21 @@ impl SlotMonitors {
         SlotMonitors { promises_by_slot: true, violations, ..SlotMonitors::new(nodes) }
     }
 
-    fn check_promise(&mut self, at: SimTime, node: NodeId, slot: u64, ballot: Ballot, does: &str) {
+    fn check_promise(&mut self, at: SimTime, node: NodeId, slot: u64, ballot: Ballot, accepts: bool) {
         let slot = if self.promises_by_slot { slot } else { 0 };
         let before = self.promises.get(&(node, slot)).copied().unwrap_or_default();
         if ballot < before {
+            let (kind, does) =
+                if accepts { ("lower-acceptance", "accepts in") } else { ("lower-promise", "promises") };
             let detail = format!("{node} {does} ballot {ballot:?} after it promised ballot {before:?}");
-            return self.violations.record_if_violated(at, MONOTONE_ACCEPTORS, Err(detail));
+            let promise = self.earlier.find_first(|acceptor, event| match *event {
+                SlotEvent::Promised { slot: own, ballot } | SlotEvent::Accepted { slot: own, ballot, .. } => {
+                    acceptor == node && ballot == before && (own == slot || !self.promises_by_slot)
+                }
+                _ => false,
+            });
+            let evidence = Evidence::new(kind, detail).with_nodes([node]).with_clash(promise);
+            return self.violations.record(at, MONOTONE_ACCEPTORS, Err(evidence));
         }
         self.promises.insert((node, slot), ballot);
     }
@@ -119,7 +134,9 @@ impl SlotMonitors {
                 return votes.by |= bit;
             }
             let detail = format!("{node} accepts a second value for slot {slot} in ballot {ballot:?}");
-            return self.violations.record_if_violated(at, ONE_PROPOSAL, Err(detail));
+            let first = find_acceptance(&self.earlier, slot, ballot);
+            let evidence = Evidence::new("second-value", detail).with_nodes([node]).with_clash(first);
+            return self.violations.record(at, ONE_PROPOSAL, Err(evidence));
         }
         let is_conflict = votes.iter().any(|votes| votes.value != value);
         votes.push(BallotAcceptances { ballot, value, by: bit });
@@ -127,7 +144,12 @@ impl SlotMonitors {
             Some((chosen, other)) if other != value && ballot > chosen => {
                 let accepts = format!("{node} accepts a value for slot {slot} in ballot {ballot:?}");
                 let detail = format!("{accepts}, but another value was chosen in ballot {chosen:?}");
-                self.violations.record_if_violated(at, CHOSEN_SURVIVES, Err(detail));
+                let decision = self.earlier.find_first(|_, event| {
+                    matches!(*event, SlotEvent::Chosen { slot: own, ballot, .. } if (own, ballot) == (slot, chosen))
+                });
+                let evidence =
+                    Evidence::new("accepted-after-choice", detail).with_nodes([node]).with_clash(decision);
+                self.violations.record(at, CHOSEN_SURVIVES, Err(evidence));
             }
             _ => self.counter.events.conflicts += u64::from(is_conflict),
         }
@@ -141,14 +163,27 @@ impl SlotMonitors {
             let acceptor = NodeId(missing.trailing_zeros());
             let vote = format!("an acceptance by {acceptor} for slot {slot} in ballot {ballot:?}");
             let detail = format!("{node} counts {vote}, but {acceptor} did not accept that value");
-            return self.violations.record_if_violated(at, CHOSEN_BY_QUORUM, Err(detail));
+            let last_vote = self.earlier.find_last(|other, event| match *event {
+                SlotEvent::Accepted { slot: own, .. } => other == acceptor && own == slot,
+                SlotEvent::Promised { slot: own, .. } => {
+                    other == acceptor && (own == slot || !self.promises_by_slot)
+                }
+                _ => false,
+            });
+            let evidence = Evidence::new("missing-acceptance", detail)
+                .with_nodes([node, acceptor])
+                .with_clash(last_vote);
+            return self.violations.record(at, CHOSEN_BY_QUORUM, Err(evidence));
         }
         if chosen.is_none_or(|(known, _)| ballot < known) {
             *chosen = Some((ballot, value));
             if let Some(later) = votes.iter().find(|votes| votes.ballot > ballot && votes.value != value) {
                 let chosen = format!("in slot {slot}, a value was chosen in ballot {ballot:?}");
                 let detail = format!("{chosen}, but another value was accepted in ballot {:?}", later.ballot);
-                return self.violations.record_if_violated(at, CHOSEN_SURVIVES, Err(detail));
+                let evidence = Evidence::new("chosen-after-acceptance", detail)
+                    .with_nodes([node, NodeId(later.by.trailing_zeros())])
+                    .with_clash(find_acceptance(&self.earlier, slot, later.ballot));
+                return self.violations.record(at, CHOSEN_SURVIVES, Err(evidence));
             }
         }
         self.on_value_learned(at, node, slot, value);
@@ -156,22 +191,51 @@ impl SlotMonitors {
 
     fn on_value_learned(&mut self, at: SimTime, node: NodeId, slot: u64, value: u64) {
         let (known, first) = *entry_or_default(&mut self.slots, slot).learned.get_or_insert((value, node));
-        let describe = || format!("slot {slot}: {node} and {first} learned different values");
-        self.violations.record_if_violated(at, ONE_VALUE, ensure(known == value, describe));
+        if known == value {
+            return;
+        }
+
+        let learned = self.earlier.find_first(|_, event| match *event {
+            SlotEvent::Chosen { slot: own, value, .. }
+            | SlotEvent::Learned { slot: own, value }
+            | SlotEvent::Applied { slot: own, value, .. } => (own, value) == (slot, known),
+            _ => false,
+        });
+        let detail = format!("slot {slot}: {node} and {first} learned different values");
+        let evidence =
+            Evidence::new("different-values", detail).with_nodes([first, node]).with_clash(learned);
+        self.violations.record(at, ONE_VALUE, Err(evidence));
     }
 
     /// The invariants treat slot numbers as log indices. The term of each [`LogEvent`] is 0, because nodes
     /// can learn the same value in different ballots.
     fn check_state_machine(&mut self, at: SimTime, node: NodeId, event: LogEvent) {
-        let (event, updated) = (&event, Ok(()));
-        let step = ObservedEvent { node, event, logs: &[], last_index_before: 0, removed: None, updated };
-        self.violations.record_if_violated(at, StateMachineSafety::CHECK, self.safety.check(&step));
-        self.violations.record_if_violated(at, ReplicaEquality::CHECK, self.equality.check(&step));
+        self.earlier_as_log.record(node, &event);
+
+        let step = ObservedEvent {
+            node,
+            event: &event,
+            logs: &[],
+            last_index_before: 0,
+            removed: None,
+            updated: Ok(()),
+            earlier: &self.earlier_as_log,
+        };
+        self.violations.record(at, StateMachineSafety::CHECK, self.safety.check(&step));
+        self.violations.record(at, ReplicaEquality::CHECK, self.equality.check(&step));
     }
+}
+
+fn find_acceptance(earlier: &Observations<SlotEvent>, slot: u64, ballot: Ballot) -> Option<ObservationId> {
+    earlier.find_first(|_, event| {
+        matches!(*event, SlotEvent::Accepted { slot: s, ballot: b, .. } if (s, b) == (slot, ballot))
+    })
 }
 
 impl Monitor<SlotEvent> for SlotMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &SlotEvent) {
+        self.earlier.record(node, event);
+
         let is_first = self.counter.is_first_event_after_boot(node, matches!(event, SlotEvent::Recovered));
         match *event {
             SlotEvent::Recovered => self.check_state_machine(at, node, LogEvent::Recovered),
@@ -181,9 +245,9 @@ impl Monitor<SlotEvent> for SlotMonitors {
                     self.ballots_led.insert(ballot, ());
                 }
             }
-            SlotEvent::Promised { slot, ballot } => self.check_promise(at, node, slot, ballot, "promises"),
+            SlotEvent::Promised { slot, ballot } => self.check_promise(at, node, slot, ballot, false),
             SlotEvent::Accepted { slot, ballot, value } => {
-                self.check_promise(at, node, slot, ballot, "accepts in");
+                self.check_promise(at, node, slot, ballot, true);
                 self.on_value_accepted(at, node, slot, (ballot, value));
             }
             SlotEvent::Chosen { slot, ballot, value, by } => {
@@ -205,6 +269,15 @@ impl Monitor<SlotEvent> for SlotMonitors {
 
     fn violations(&self) -> &Violations {
         &self.violations
+    }
+
+    fn summarize(&self, event: &SlotEvent) -> ObservationSummary {
+        let summary = ObservationSummary::new(event);
+        match *event {
+            SlotEvent::Role { role, ballot } => summary.with_role(role, format_args!("ballot {ballot:?}")),
+            SlotEvent::Applied { .. } => summary.with_applied_command(),
+            _ => summary,
+        }
     }
 
     fn leader_terms(&self) -> u64 {

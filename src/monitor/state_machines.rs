@@ -1,7 +1,7 @@
 //! Invariants of replicated state machines.
 
 use super::log::{Invariant, ObservedEvent};
-use super::{LogEvent, ensure};
+use super::{Evidence, LogEvent, ensure};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
 
@@ -25,7 +25,7 @@ impl Invariant for StateMachineSafety {
         StateMachineSafety { applied: Vec::new(), last_applied, has_just_started }
     }
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         let has_started = matches!(step.event, LogEvent::Recovered);
         let has_just_started = std::mem::replace(&mut self.has_just_started[node.index()], has_started);
@@ -40,19 +40,38 @@ impl Invariant for StateMachineSafety {
                     self.applied.resize(index as usize, None);
                 } else if !is_known {
                     let snapshot = format!("a snapshot up to index {index}");
-                    return Err(format!("{node} installed {snapshot}, but no node has applied this index"));
+                    let message = format!("{node} installed {snapshot}, but no node has applied this index");
+                    let furthest = step.earlier.find_first(|_, event| {
+                        matches!(*event, LogEvent::Applied { index, .. } if index as usize == self.applied.len())
+                    });
+                    return Err(Evidence::new("unknown-snapshot", message)
+                        .with_nodes([node])
+                        .with_clash(furthest));
                 }
             }
             LogEvent::Applied { index, term, digest, .. } => {
                 let before = std::mem::replace(last_applied, index);
                 if index != before + 1 {
-                    return Err(format!("{node} applied index {index} right after index {before}"));
+                    let message = format!("{node} applied index {index} right after index {before}");
+                    let previous = step.earlier.find_last(|other, event| {
+                        use LogEvent::{Applied, Recovered, Restored};
+                        other == node && matches!(event, Applied { .. } | Restored { .. } | Recovered)
+                    });
+                    return Err(Evidence::new("out-of-order", message)
+                        .with_nodes([node])
+                        .with_clash(previous));
                 }
                 let stored = record_first_value(&mut self.applied, index, (term, digest, node));
                 let (first_term, first_digest, first) = stored;
                 return ensure((first_term, first_digest) == (term, digest), || {
                     let other = format!("{node} applied a different entry of term {term}");
-                    format!("at index {index}, {first} applied an entry of term {first_term}, but {other}")
+                    let message = format!(
+                        "at index {index}, {first} applied an entry of term {first_term}, but {other}"
+                    );
+                    let applied = step.earlier.find_first(
+                        |_, event| matches!(*event, LogEvent::Applied { index: own, .. } if own == index),
+                    );
+                    Evidence::new("different-commands", message).with_nodes([first, node]).with_clash(applied)
                 });
             }
             _ => {}
@@ -74,13 +93,22 @@ impl Invariant for ReplicaEquality {
               sessions.",
     };
 
-    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), String> {
+    fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         match *step.event {
             LogEvent::Applied { index, state, .. } | LogEvent::Restored { index, state, .. } if index > 0 => {
                 let (first_state, first) = record_first_value(&mut self.states, index, (state, node));
-                let describe = || format!("after index {index}, the states of {node} and {first} differ");
-                ensure(first_state == state, describe)
+                ensure(first_state == state, || {
+                    let message = format!("after index {index}, the states of {node} and {first} differ");
+                    let reported = step.earlier.find_first(|_, event| match *event {
+                        LogEvent::Applied { index: own, state, .. }
+                        | LogEvent::Restored { index: own, state, .. } => {
+                            (own, state) == (index, first_state)
+                        }
+                        _ => false,
+                    });
+                    Evidence::new("states-differ", message).with_nodes([first, node]).with_clash(reported)
+                })
             }
             _ => Ok(()),
         }

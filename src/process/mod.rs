@@ -29,8 +29,8 @@ pub(crate) use decisions::RandomDraws;
 pub use lineage::{FinalState, Lineage};
 pub use quorum::Quorum;
 pub(crate) use quorum::{MAX_NAMED, format_node_list};
+pub(crate) use roles::describe_in_cluster;
 pub use roles::{Call, Either, FirstRoleClient, RoleConfig, TwoRoles};
-pub(crate) use roles::{describe_in_cluster, rename_nodes_in_text, renumber_nodes_in_text};
 pub use scope::{OutputWrapper, ResponseDestination};
 
 use crate::base::{ClientId, NodeId, SimTime};

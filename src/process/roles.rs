@@ -12,7 +12,7 @@ use super::{
     AbstractState, Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OutputWrapper, Payload,
     Process, Quorum, RequestId, ResponseDestination,
 };
-use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, name_nodes_of_role};
 use crate::history::{self, Value};
 
 /// Describes the nodes of one role.
@@ -439,27 +439,7 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
 
 /// `describe` numbers the nodes of a role from 0. The result has the ids of the cluster, which start at `first`.
 pub(crate) fn describe_in_cluster(first: u32, describe: impl FnOnce() -> Option<String>) -> Option<String> {
-    Some(renumber_nodes_in_text(&describe()?, first))
-}
-
-/// Replaces the node numbers of a role with cluster-wide ids. `first` is the id of the role's first node.
-pub(crate) fn renumber_nodes_in_text(text: &str, first: u32) -> String {
-    rename_nodes_in_text(text, &|number| NodeId(first + number).to_string())
-}
-
-/// Replaces each node name, such as `n2`, with the result of `rename` for the number of the node.
-pub(crate) fn rename_nodes_in_text(text: &str, rename: &dyn Fn(u32) -> String) -> String {
-    let is_word = |character: char| character.is_alphanumeric() || character == '_';
-    let words = text.split_inclusive(|character| !is_word(character));
-    let renumber = |word: &str| {
-        let name = word.trim_end_matches(|character| !is_word(character));
-        let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
-        match number {
-            Some(number) => rename(number) + &word[name.len()..],
-            None => word.to_owned(),
-        }
-    };
-    words.map(renumber).collect()
+    name_nodes_of_role(first, describe)
 }
 
 /// Connects a client of the first role to a cluster with two roles. See the [example](TwoRoles).

@@ -1,29 +1,32 @@
-//! Describes a violation as data, for the code that groups, shrinks and explains failures.
+//! Names the kinds of violation of the checks that see only a history.
 
-use crate::base::NodeId;
+use crate::check::{CheckInput, Durability, LevelViolation};
+use crate::history::Completion;
+pub use crate::monitor::Cause;
 
-/// Why a check found a violation. Rewording the message of the violation does not change its cause.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub struct Cause {
-    pub check: &'static str,
-    /// Distinguishes the ways in which the check can fail, such as `no-leader`.
-    pub kind: &'static str,
-    pub nodes: Vec<NodeId>,
+/// The operations of an example are the violating one, and the writes that it conflicts with.
+pub(super) fn classify_level_violation(example: Option<&LevelViolation>, case: &CheckInput) -> &'static str {
+    let Some((_, others)) = example.and_then(|example| example.operations.split_last()) else {
+        return "no-legal-order";
+    };
+
+    if others.is_empty() {
+        "unexplained-result"
+    } else if others.iter().any(|&other| case.operations()[other].outcome == Completion::Fail) {
+        "failed-write"
+    } else {
+        "conflicting-order"
+    }
 }
 
-impl Cause {
-    pub fn new(check: &'static str, kind: &'static str) -> Self {
-        Cause { check, kind, nodes: Vec::new() }
-    }
-
-    #[must_use]
-    pub fn with_nodes(self, nodes: Vec<NodeId>) -> Self {
-        Cause { nodes, ..self }
-    }
-
-    /// Two failures are the same failure if this name is equal. It has no comma, quote or line break.
-    pub fn name_failure_kind(&self) -> String {
-        format!("{}/{}", self.check, self.kind)
+pub(super) fn classify_durability_violation(found: &Durability) -> &'static str {
+    if !found.lost.is_empty() {
+        "lost-write"
+    } else if !found.failed_seen.is_empty() {
+        "failed-write"
+    } else if !found.dirty.is_empty() {
+        "dirty-read"
+    } else {
+        "unwritten-value"
     }
 }

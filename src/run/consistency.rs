@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::fmt;
 
-use super::cause::Cause;
+use super::cause::{Cause, classify_durability_violation, classify_level_violation};
 use super::outcome::{CheckResult, LINEARIZABILITY};
 use super::trace::Watcher;
 use crate::base::SimTime;
@@ -25,6 +25,9 @@ pub(super) struct HistoryChecker<'a> {
 /// The verdict, its explanation, and the index of the event that violates the consistency level.
 pub(super) type LevelVerdict = (Verdict, Option<String>, Option<usize>);
 
+/// The text is the kind of the violation, if the verdict is `invalid`.
+type ClassifiedVerdict = (LevelVerdict, Option<&'static str>);
+
 impl HistoryChecker<'_> {
     /// If a violation of linearizability ended the run, `stopped` contains the operation and its time.
     pub(super) fn check_levels(
@@ -37,13 +40,14 @@ impl HistoryChecker<'_> {
         let linearizable = ConsistencyPromise::Level(Level::Linearizable);
         if promises.contains(&linearizable) {
             report = search_for_linearization(self.case, self.watcher);
-            results.push((LINEARIZABILITY, summarize_linearizability(&report, stopped)));
+            results.push((LINEARIZABILITY, summarize_linearizability(&report, stopped, self.case)));
         }
         let (case, specification) = (self.case, self.model.specification.as_ref());
-        let (weaker, unknown) = (OnceCell::new(), |why: &str| (Verdict::Unknown, Some(why.to_owned()), None));
+        let (weaker, unknown) =
+            (OnceCell::new(), |why: &str| ((Verdict::Unknown, Some(why.to_owned()), None), None));
         for promise in promises.iter().filter(|promise| **promise != linearizable) {
             let found = match (promise, specification) {
-                (ConsistencyPromise::Convergence, _) => convergence.clone(),
+                (ConsistencyPromise::Convergence, _) => (convergence.clone(), Some("replicas-differ")),
                 _ if !case.has_constraints => unknown("no completed operation constrains the order"),
                 (ConsistencyPromise::Level(Level::Sequential), _) => {
                     summarize_consistency_level_check(search_for_sequential_order(case, self.watcher), case)
@@ -58,10 +62,10 @@ impl HistoryChecker<'_> {
             };
             results.push((promise.find_check_name(), found));
         }
-        let checks = results.into_iter().map(|(name, (verdict, detail, event))| {
+        let checks = results.into_iter().map(|(name, ((verdict, detail, event), kind))| {
             let at = event.and_then(|event| self.history.events[event].time);
             if verdict == Verdict::Invalid {
-                self.causes.push(Cause::new(name, name));
+                self.causes.push(Cause::new(name, kind.unwrap_or(name)));
             }
             CheckResult { name, verdict, detail, at }
         });
@@ -69,16 +73,24 @@ impl HistoryChecker<'_> {
     }
 
     /// Checks only the writes, because reads may return stale values.
-    fn check_linearizable_writes(&mut self, model: &Specification) -> LevelVerdict {
+    fn check_linearizable_writes(&mut self, model: &Specification) -> ClassifiedVerdict {
         let writes = expect_valid_history(LinearizableWritesCheck::new(self.history, model));
         let report = search_for_linearization(&writes.case, self.watcher);
-        let Some(first) = report.first_impossible else { return (report.verdict, report.note, None) };
+        let Some(first) = report.first_impossible else { return ((report.verdict, report.note, None), None) };
+        let kind = writes.case.classify_impossible_result(first.index);
         let first = writes.find_original_operation(&first, self.history);
-        (report.verdict, Some(format!("first impossible operation: {first}")), Some(first.index))
+        (
+            (report.verdict, Some(format!("first impossible operation: {first}")), Some(first.index)),
+            Some(kind),
+        )
     }
 }
 
-fn summarize_linearizability(report: &Report, stopped: Option<(ReportedOperation, SimTime)>) -> LevelVerdict {
+fn summarize_linearizability(
+    report: &Report,
+    stopped: Option<(ReportedOperation, SimTime)>,
+    case: &CheckInput,
+) -> ClassifiedVerdict {
     let (impossible, ended) = stopped.unzip();
     let verdict = match report.verdict {
         // An operation with an impossible result is a violation, even if the final search is inconclusive.
@@ -88,12 +100,13 @@ fn summarize_linearizability(report: &Report, stopped: Option<(ReportedOperation
         verdict => verdict,
     };
     let first = report.first_impossible.as_ref().or(impossible.as_ref());
-    let Some(first) = first else { return (verdict, report.note.clone(), None) };
+    let Some(first) = first else { return ((verdict, report.note.clone(), None), None) };
     let ended = ended.map_or(String::new(), |ended| format!("; the run was stopped at {ended}"));
-    (verdict, Some(format!("first impossible operation: {first}{ended}")), Some(first.index))
+    let detail = Some(format!("first impossible operation: {first}{ended}"));
+    ((verdict, detail, Some(first.index)), Some(case.classify_impossible_result(first.index)))
 }
 
-fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) -> LevelVerdict {
+fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) -> ClassifiedVerdict {
     let example = finding.examples.first();
     let detail = match (finding.verdict, example) {
         (Verdict::Invalid, Some(example)) => {
@@ -102,18 +115,21 @@ fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) ->
         }
         _ => finding.note,
     };
-    (finding.verdict, detail, find_violating_event(example, case))
+    (
+        (finding.verdict, detail, find_violating_event(example, case)),
+        Some(classify_level_violation(example, case)),
+    )
 }
 
-fn check_durability(case: &CheckInput, model: &Specification) -> LevelVerdict {
+fn check_durability(case: &CheckInput, model: &Specification) -> ClassifiedVerdict {
     let found = match Durability::measure_durability(case, model) {
         Ok(found) => found,
-        Err(why) => return (Verdict::Unknown, Some(why), None),
+        Err(why) => return ((Verdict::Unknown, Some(why), None), None),
     };
     let example = found.examples.first();
     let event = find_violating_event(example, case);
     if found.verdict != Verdict::Invalid {
-        return (found.verdict, found.note, event);
+        return ((found.verdict, found.note, event), None);
     }
     let story = example.map_or(String::new(), |example| format!("; {}", example.story));
     let lists = [&found.lost, &found.dirty, &found.failed_seen, &found.unexpected];
@@ -122,7 +138,7 @@ fn check_durability(case: &CheckInput, model: &Specification) -> LevelVerdict {
         "of {acknowledged} acknowledged writes {lost} lost; dirty reads {dirty}, \
          reads of failed writes {failed}, reads without a matching write {unexpected}{story}"
     );
-    (Verdict::Invalid, Some(detail), event)
+    ((Verdict::Invalid, Some(detail), event), Some(classify_durability_violation(&found)))
 }
 
 fn find_violating_event(example: Option<&LevelViolation>, case: &CheckInput) -> Option<usize> {

@@ -8,6 +8,7 @@ use crate::base::{Address, Digest, LinkId, NodeId, SimDuration, SimTime};
 use crate::check::SelectedModel;
 use crate::engine::{Happening, World};
 use crate::faults::{Action, MessageEffect};
+use crate::monitor::ObservationSummary;
 use crate::process::{Client, Payload, Process, RequestId};
 use crate::scenario::Scenario;
 
@@ -44,6 +45,7 @@ pub enum RunDetail<'a> {
     Observed {
         node: NodeId,
         text: &'a dyn Fn() -> String,
+        summary: &'a dyn Fn() -> ObservationSummary,
         violated: &'a [&'static str],
     },
     /// A client has added an event to the history.
@@ -90,6 +92,8 @@ pub enum RunDetail<'a> {
 pub struct MessageDetail<'a> {
     pub link: LinkId,
     pub kind: &'static str,
+    /// Equal for messages with the same `kind` and the same variant of their enum.
+    pub variant: u64,
     /// A response has the id of its request.
     pub request: Option<RequestId>,
     pub payload_hash: u64,
@@ -180,10 +184,12 @@ pub(super) fn describe_message<P: Process>(
     roles: &[NodeId],
     report: &mut dyn FnMut(MessageDetail<'_>),
 ) {
-    fn inspect(payload: &impl Payload) -> (&'static str, u64, &dyn fmt::Debug) {
-        (payload.kind(), BuildHasherDefault::<Digest>::default().hash_one(payload), payload)
+    fn inspect(payload: &impl Payload) -> (&'static str, u64, u64, &dyn fmt::Debug) {
+        let hasher = BuildHasherDefault::<Digest>::default();
+        let variant = hasher.hash_one((payload.kind(), std::mem::discriminant(payload)));
+        (payload.kind(), variant, hasher.hash_one(payload), payload)
     }
-    let (link, node, request, (kind, payload_hash, payload)) = match *happening {
+    let (link, node, request, (kind, variant, payload_hash, payload)) = match *happening {
         Happening::Message { from, to, message } => (LinkId::new(from, to), from, None, inspect(message)),
         Happening::Request { client, to, id, request } => {
             (LinkId::new(client, to), to, Some(id), inspect(request))
@@ -193,5 +199,12 @@ pub(super) fn describe_message<P: Process>(
         }
         _ => return,
     };
-    report(MessageDetail { link, kind, request, payload_hash, text: &|| format_event(node, payload, roles) });
+    report(MessageDetail {
+        link,
+        kind,
+        variant,
+        request,
+        payload_hash,
+        text: &|| format_event(node, payload, roles),
+    });
 }

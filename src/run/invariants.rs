@@ -1,34 +1,90 @@
 //! Gives each invariant of a run its verdict.
 
+use std::cell::Cell;
+
 use super::cause::Cause;
-use super::outcome::{CheckResult, PANIC};
+use super::outcome::{CHECKS, CheckResult, PANIC};
+use super::panics::CaughtPanic;
 use crate::base::SimTime;
+use crate::base::keys::CheckSpec;
 use crate::check::Verdict;
-use crate::monitor::Monitor;
+use crate::monitor::{CONVERGENCE, Monitor, find_cause};
 use crate::scenario::Scenario;
+
+thread_local! {
+    /// The registry knows the checks of a protocol, but the protocol's own function creates the simulation.
+    static DECLARED_CHECKS: Cell<&'static [CheckSpec]> = const { Cell::new(&[]) };
+}
+
+/// Within `run`, each of `checks` that the monitor of a simulation does not report is `unknown`.
+pub(crate) fn require_checks<T>(checks: &'static [CheckSpec], run: impl FnOnce() -> T) -> T {
+    /// A sweep continues on the same thread after a panic.
+    struct Outer(&'static [CheckSpec]);
+
+    impl Drop for Outer {
+        fn drop(&mut self) {
+            DECLARED_CHECKS.set(self.0);
+        }
+    }
+
+    let _outer = Outer(DECLARED_CHECKS.replace(checks));
+    run()
+}
 
 /// Adds the cause of each violation to `causes`.
 pub(super) fn check_invariants<O, M: Monitor<O>>(
     _scenario: &Scenario,
     monitor: &M,
-    panic: Option<super::panics::CaughtPanic>,
+    panic: Option<CaughtPanic>,
     ended: SimTime,
     causes: &mut Vec<Cause>,
 ) -> Vec<CheckResult> {
-    let check = |name: &&'static str| {
-        let violation = monitor.violation(name);
-        let verdict = if violation.is_some() { Verdict::Invalid } else { Verdict::Valid };
-        let detail = violation.map(|violation| format!("at {}: {}", violation.at, violation.detail));
-        CheckResult { name, verdict, detail, at: violation.map(|violation| violation.at) }
-    };
-    let panic = panic.map(|message| {
-        let detail = Some(format!("at {ended}: {message}"));
-        CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at: Some(ended) }
-    });
-    let checks: Vec<CheckResult> = monitor.names().iter().map(check).chain(panic).collect();
+    let mut checks = Vec::new();
+    for &name in monitor.names() {
+        let Some(violation) = monitor.violation(name) else {
+            checks.push(CheckResult { name, verdict: Verdict::Valid, detail: None, at: None });
+            continue;
+        };
 
-    for check in checks.iter().filter(|check| check.verdict == Verdict::Invalid) {
-        causes.push(Cause::new(check.name, check.name));
+        let detail = Some(format!("at {}: {}", violation.at, violation.detail));
+        checks.push(CheckResult { name, verdict: Verdict::Invalid, detail, at: Some(violation.at) });
+        causes.push(find_cause(monitor, violation));
+    }
+
+    // After a panic, the state of the monitor may be inconsistent.
+    match panic {
+        Some(panic) => {
+            let detail = Some(format!("at {ended}: {panic}"));
+            checks.push(CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at: Some(ended) });
+            causes.push(Cause::of_panic(PANIC, panic));
+        }
+        None => checks.extend(list_unreported_checks(monitor, ended)),
     }
     checks
+}
+
+fn list_unreported_checks<O>(monitor: &impl Monitor<O>, ended: SimTime) -> Vec<CheckResult> {
+    if monitor.omits_checks() {
+        return Vec::new();
+    }
+
+    let mut unreported = Vec::new();
+    for &CheckSpec { name, .. } in DECLARED_CHECKS.get() {
+        let is_check_of_every_run = CHECKS.iter().any(|check| check.name == name);
+        if is_check_of_every_run || monitor.names().contains(&name) {
+            continue;
+        }
+
+        let remedy = if name != CONVERGENCE.name {
+            "list it in `Violations::new`, return these from `Monitor::violations`, and pass the monitor to \
+             `Simulation::with_monitor`. If the check does not apply to these settings, use `Violations::only`"
+        } else if monitor.convergence(ended, &[]).is_none() {
+            "implement `Monitor::convergence`, and pass the monitor to `Simulation::with_monitor`"
+        } else {
+            continue;
+        };
+        let detail = Some(format!("the protocol declares this check, but no monitor reports it: {remedy}"));
+        unreported.push(CheckResult { name, verdict: Verdict::Unknown, detail, at: None });
+    }
+    unreported
 }

@@ -29,6 +29,7 @@ pub use cause::Cause;
 #[doc(hidden)]
 pub use details::{MessageDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
+pub(crate) use invariants::require_checks;
 pub use losses::LossAccount;
 pub use outages::{OutageAccount, OutagePeriod, OutageSummary};
 pub use outcome::{

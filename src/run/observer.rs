@@ -132,19 +132,29 @@ impl<'w, M> RunObserver<'w, M> {
     }
 
     #[cold]
-    fn forward_observation<O: fmt::Debug>(&mut self, at: SimTime, node: NodeId, observation: &O)
+    fn check_and_forward_observation<O: fmt::Debug>(&mut self, at: SimTime, node: NodeId, observation: &O)
     where
         M: Monitor<O>,
     {
+        match self.watcher.identify_next_observation(self.event, at) {
+            Some(id) => id.assign(|| self.monitor.observe(at, node, observation)),
+            None => self.monitor.observe(at, node, observation),
+        }
+
         self.watcher.on_observation(observation);
         if self.details.is_some() {
             let text = &|| format_event(node, observation, self.role_starts);
+            let summary = &|| self.monitor.summarize(observation);
             let is_violated = |name: &&str| self.monitor.violation(name).is_some();
             let violated = match self.monitor.is_violated() {
                 true => self.monitor.names().iter().copied().filter(is_violated).collect(),
                 false => Vec::new(),
             };
-            self.watcher.on_detail(self.event, at, RunDetail::Observed { node, text, violated: &violated });
+            self.watcher.on_detail(
+                self.event,
+                at,
+                RunDetail::Observed { node, text, summary, violated: &violated },
+            );
         }
         if self.forwards_lines {
             let text = format_event(node, observation, self.role_starts);
@@ -192,9 +202,10 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
     }
 
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {
-        self.monitor.observe(at, node, observation);
         if self.forwards_observations {
-            self.forward_observation(at, node, observation);
+            self.check_and_forward_observation(at, node, observation);
+        } else {
+            self.monitor.observe(at, node, observation);
         }
     }
 

@@ -4,25 +4,24 @@ use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 use std::sync::Once;
 
+pub(super) use crate::monitor::CaughtPanic;
+
 thread_local! {
     static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
-    static PANIC_MESSAGE: RefCell<String> = const { RefCell::new(String::new()) };
+    static LAST_PANIC: RefCell<Option<CaughtPanic>> = const { RefCell::new(None) };
 }
 
-/// The message of a panic.
-pub(super) type CaughtPanic = String;
-
-/// Returns the message of a panic in `run`, which is not printed.
-pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+/// Returns a panic in `run`, which is not printed.
+pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, CaughtPanic> {
     install_panic_hook();
     let was_catching = IS_CATCHING.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(run));
     IS_CATCHING.set(was_catching);
-    result.map_err(|_| PANIC_MESSAGE.take())
+    result.map_err(|_| LAST_PANIC.take().unwrap_or_default())
 }
 
 /// Catches a panic only within [`catch_panic`]. If a program runs a single simulation, a panic ends the program.
-pub(super) fn catch_panic_in_sweep<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+pub(super) fn catch_panic_in_sweep<T>(run: impl FnOnce() -> T) -> Result<T, CaughtPanic> {
     if IS_CATCHING.get() { catch_panic(run) } else { Ok(run()) }
 }
 
@@ -31,17 +30,16 @@ fn install_panic_hook() {
     INSTALLED.call_once(|| {
         let default_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| match IS_CATCHING.get() {
-            true => PANIC_MESSAGE.set(describe_panic(info)),
+            true => LAST_PANIC.set(Some(describe_panic(info))),
             false => default_hook(info),
         }));
     });
 }
 
-fn describe_panic(info: &PanicHookInfo<'_>) -> String {
+fn describe_panic(info: &PanicHookInfo<'_>) -> CaughtPanic {
     let payload = info.payload();
     let text = payload.downcast_ref::<&str>().copied();
     let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-    let text = text.unwrap_or("a panic without a message");
-    let Some(at) = info.location() else { return text.to_owned() };
-    format!("{text} (at {}:{}:{})", at.file(), at.line(), at.column())
+    let message = text.unwrap_or("a panic without a message").to_owned();
+    CaughtPanic { message, location: info.location().map(ToString::to_string) }
 }

@@ -3,9 +3,10 @@
 use std::fmt;
 
 use super::details::RunDetail;
-use crate::base::{Digest, LinkId, NodeId, SimTime};
+use crate::base::{Digest, LinkId, NodeId, SimTime, name_nodes_of_role};
 use crate::engine::{DiskFaultEffect, Happening, Loss};
-use crate::process::{Payload, Process, renumber_nodes_in_text};
+use crate::monitor::ObservationId;
+use crate::process::{Payload, Process};
 
 /// The watcher `()` ignores all events.
 pub trait Watcher {
@@ -33,6 +34,12 @@ pub trait Watcher {
     /// Event numbers begin at 1.
     #[doc(hidden)]
     fn on_detail(&mut self, _event: u64, _at: SimTime, _detail: RunDetail<'_>) {}
+
+    /// Returns the id of the next observation, if the watcher needs details and will record this observation.
+    #[doc(hidden)]
+    fn identify_next_observation(&mut self, _event: u64, _at: SimTime) -> Option<ObservationId> {
+        None
+    }
 
     /// The digest covers all events so far. If `on_event` returns false, the run ends.
     fn on_event(&mut self, _digest: Digest) -> bool {
@@ -135,9 +142,8 @@ impl TraceLine {
 /// Protocols with several roles number the nodes of each role from 0. In the returned text, each node of
 /// the cluster has a unique number.
 pub(super) fn format_event(node: NodeId, value: &dyn fmt::Debug, role_starts: &[NodeId]) -> String {
-    let text = format!("{value:?}");
     let first = role_starts.iter().rfind(|start| **start <= node).map_or(0, |start| start.0);
-    if first == 0 { text } else { renumber_nodes_in_text(&text, first) }
+    name_nodes_of_role(first, || format!("{value:?}"))
 }
 
 fn describe_disk_fault(trouble: DiskFaultEffect) -> String {

@@ -56,12 +56,16 @@ fn serialize_time<S: serde::Serializer>(time: &SimTime, serializer: S) -> Result
 impl Ablation {
     pub(super) fn measure(search: &mut Search<'_>, original: &Case, shrunk: &Case) -> Self {
         let tables = shrunk.draft.tables.iter().enumerate().filter(|(_, table)| table.header == FAULTS);
-        let faults = tables.take(MAX_TESTED_FAULTS).map_while(|(index, table)| {
-            let without = Edit::RemoveTables(vec![index]).apply(&shrunk.draft);
+        let scheduled = tables.take(MAX_TESTED_FAULTS).map(|(index, table)| {
+            (describe_fault(&table.settings), Edit::RemoveTables(vec![index]).apply(&shrunk.draft))
+        });
+        let random =
+            shrunk.random_faults.iter().map(|fault| (fault.describe(), fault.remove_from(&shrunk.draft)));
+
+        let faults = scheduled.chain(random).map_while(|(fault, without)| {
             let needed = has_time(search).then(|| search.reproduce(&without, &shrunk.seed).is_none())?;
             // An interrupted run does not fail.
-            (!search.interrupt.is_interrupted())
-                .then(|| FaultAblation { fault: describe_fault(&table.settings), needed })
+            (!search.interrupt.is_interrupted()).then_some(FaultAblation { fault, needed })
         });
         let faults = faults.collect();
         let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS).map(|i| Seed(FIRST_SEED + i).into()).collect();

@@ -1,6 +1,7 @@
 //! Describes faults and shrunk scenarios in plain words.
 
 use super::draft::is_explicit;
+use super::random_faults::RandomFault;
 use super::search::Case;
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{NodeId, SimTime};
@@ -16,6 +17,8 @@ pub(super) fn describe_case(case: &Case) -> String {
         let more = format!("{} more faults", faults.len() - MAX_FAULTS);
         faults.splice(MAX_FAULTS.., [more]);
     }
+    faults.extend(case.random_faults.iter().map(RandomFault::describe));
+
     let faults = match faults.is_empty() {
         true => "No fault is injected.".to_owned(),
         false => format!("Faults: {}.", faults.join("; ")),

@@ -12,6 +12,7 @@ mod describe;
 mod draft;
 mod edits;
 mod explicit;
+mod random_faults;
 mod report;
 mod search;
 #[cfg(test)]
@@ -25,7 +26,8 @@ use crate::sweep::{Interrupt, RunFunction};
 use ablation::Ablation;
 use draft::Draft;
 use edits::{Edit, list_fault_removals, list_large_edits, list_small_edits, round_down, round_up};
-use search::{Case, RunSize, Search, has_explicit_faults};
+use search::{Case, Search, calculate_cost, has_explicit_faults};
+pub(crate) use search::{RunSize, find_reason};
 
 /// The search ends after about this number of events in all its runs.
 pub(crate) const MAX_WORK: u64 = 60_000_000;
@@ -61,7 +63,9 @@ pub(crate) struct ShrunkScenario {
     pub(crate) description: String,
     pub(crate) original_size: RunSize,
     pub(crate) size: RunSize,
-    /// False if the failure disappeared whenever explicit faults replaced the random faults.
+    /// Counts the tables of `[[faults]]`, and the probabilities that caused a fault.
+    pub(crate) fault_sources: usize,
+    /// False if the run still has random faults.
     pub(crate) has_explicit_faults: bool,
     /// The kinds of fault that the original run injected, and that the shrunk run lacks.
     pub(crate) removed_kinds: Vec<&'static str>,
@@ -84,7 +88,8 @@ pub(crate) fn shrink(
     let drafts = [draft.clone(), draft.expect_violation(outcome.violation()?.name)];
     let original = drafts.iter().find_map(|draft| search.reproduce(draft, &seed))?;
     let first = stop_at_violation(&mut search, &original).unwrap_or_else(|| original.clone());
-    let best = find_smallest_case(&mut search, first);
+    let mut best = find_smallest_case(&mut search, first);
+    remove_unused_settings(&mut search, &mut best);
     search.ignore_earlier_interrupt();
     let best = finish_case(&mut search, best);
     let kept: Vec<&str> = best.scenario.faults.iter().map(|fault| fault.action.kind()).collect();
@@ -104,13 +109,20 @@ pub(crate) fn shrink(
             .add_seed_and_description(&best.seed, &description)
             .to_toml(),
         description,
-        original_size: RunSize::new(scenario, outcome),
+        original_size: RunSize::new(&drafts[0], scenario, outcome),
         size: best.size,
-        has_explicit_faults: has_explicit_faults(&best.draft),
+        fault_sources: best.draft.list_faults().count() + best.random_faults.len(),
+        has_explicit_faults: has_explicit_faults(&best.draft) && best.random_faults.is_empty(),
         removed_kinds,
         ablation: Ablation::measure(&mut search, &original, &best),
         runs,
     })
+}
+
+/// Returns the size of a run of a shrunk scenario, and the cost that the search minimizes.
+pub(crate) fn measure_run(scenario: &Scenario, outcome: &Outcome) -> (RunSize, f64) {
+    let draft = Draft::new(scenario);
+    (RunSize::new(&draft, scenario, outcome), calculate_cost(&draft, scenario, outcome))
 }
 
 /// By default, a run checks linearizability only at its end. The check during a run is slow if many operations overlap.
@@ -142,6 +154,15 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     improve_with_same_seed(search, &mut best, max_work);
     // One `degrade` fault is easier to read than a `drop` for each of its many lost messages.
     if best.size.faults > random.size.faults.max(MAX_READABLE_FAULTS) { random } else { best }
+}
+
+/// Removes or simplifies the assumptions of the protocol that have no effect on the events of `best`.
+fn remove_unused_settings(search: &mut Search<'_>, best: &mut Case) {
+    let max_work = search.work + search.environment.max_work / 10;
+
+    search.is_last_step = true;
+    improve_with_same_seed(search, best, max_work);
+    search.is_last_step = false;
 }
 
 fn improve_with_same_seed(search: &mut Search<'_>, best: &mut Case, max_work: u64) {

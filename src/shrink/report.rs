@@ -26,7 +26,7 @@ impl ShrunkScenario {
             let verb = if fault.needed { "needs" } else { "also occurs without" };
             faults.push(format!("The failure {verb} {}.", fault.fault));
         }
-        let untested = self.text.matches("\n[[faults]]\n").count() - tested.len();
+        let untested = self.fault_sources - tested.len();
         if untested > 0 {
             faults.push(format!("Faults that were not tested one by one: {untested}."));
         }

@@ -10,13 +10,14 @@ use serde::Serialize;
 use super::draft::{Draft, is_explicit};
 use super::edits::{Edit, perturb_faults};
 use super::explicit::{has_random_losses, remove_rejected_faults};
+use super::random_faults::{RandomFault, list_random_faults};
 use super::{Environment, Progress};
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{Digest, ForkedSeed, Latency, Seed, SimTime};
 use crate::engine::InjectionLog;
-use crate::run::{CheckResult, FaultOccurrence, LINEARIZABILITY, LIVENESS, Outcome, Watcher};
+use crate::run::{Cause, CheckResult, FaultOccurrence, Outcome, Watcher};
 use crate::scenario::Scenario;
-use crate::sweep::{Interrupt, in_order_with_window, remove_details_from_reason, run_guarded};
+use crate::sweep::{Interrupt, in_order_with_window, run_guarded};
 
 /// A draft and a seed with which the draft fails.
 #[derive(Clone, Debug)]
@@ -28,13 +29,14 @@ pub(super) struct Case {
     pub(super) digest: Digest,
     pub(super) ended: SimTime,
     pub(super) size: RunSize,
+    pub(super) random_faults: Vec<RandomFault>,
     /// The search minimizes the cost.
     pub(super) cost: f64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 pub(crate) struct RunSize {
-    /// Each occurrence of a fault counts, and so does each message that is lost, duplicated or reordered at random.
+    /// Each occurrence of a fault counts, and so does each random fault of a message or a disk.
     pub(crate) faults: u64,
     pub(crate) operations: u64,
     pub(crate) events: u64,
@@ -43,10 +45,10 @@ pub(crate) struct RunSize {
 }
 
 impl RunSize {
-    pub(super) fn new(scenario: &Scenario, outcome: &Outcome) -> Self {
+    /// `outcome` is a run of `scenario`, which has the tables of `draft`.
+    pub(super) fn new(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> Self {
         let counters = &outcome.counters;
-        let lost = counters.messages_lost + counters.messages_lost_in_bursts + counters.messages_corrupted;
-        let by_chance = lost + counters.messages_duplicated + counters.messages_reordered;
+        let by_chance: u64 = list_random_faults(draft, counters).iter().map(|fault| fault.count).sum();
         // The replacement of a disk includes a crash.
         let is_part = |pair: &&[FaultOccurrence]| {
             (pair[0].kind, pair[1].kind, pair[0].at) == ("replace", "crash", pair[1].at)
@@ -64,7 +66,7 @@ impl RunSize {
 
 impl Case {
     fn new(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> Option<Self> {
-        let size = RunSize::new(scenario, outcome);
+        let size = RunSize::new(draft, scenario, outcome);
         let seed = outcome.forked_seed();
         Some(Case {
             cost: calculate_cost(draft, scenario, outcome),
@@ -75,14 +77,15 @@ impl Case {
             digest: outcome.digest,
             ended: outcome.ended,
             size,
+            random_faults: list_random_faults(draft, &outcome.counters),
         })
     }
 }
 
 /// Estimates the effort of understanding a run. With logarithms, half as many faults are the same gain at any size.
-fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> f64 {
+pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> f64 {
     let log = |count: u64| libm::log(count as f64);
-    let RunSize { faults, operations, events, nodes, clients } = RunSize::new(scenario, outcome);
+    let RunSize { faults, operations, events, nodes, clients } = RunSize::new(draft, scenario, outcome);
     let counters = &outcome.counters;
     let affected_messages =
         counters.messages_dropped + counters.messages_delayed + counters.messages_repeated;
@@ -106,21 +109,10 @@ fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> f64 
         + 0.002 * draft.to_toml().len() as f64
 }
 
-/// Two failures have the same reason if the same check fails, and its messages differ only in numbers. A read of an
-/// overwritten value differs from a read of an unwritten value, and a stall with a leader from a stall without one.
-pub(super) fn find_reason(outcome: &Outcome) -> Option<String> {
-    let violation = outcome.violation()?;
-    let detail = violation.detail.as_deref().unwrap_or_default();
-    let contradiction =
-        outcome.report.explanation.as_ref().and_then(|explanation| explanation.reason.as_deref());
-    let kind = match violation.name {
-        // The words after "by" name a second operation.
-        LINEARIZABILITY => contradiction.and_then(|reason| reason.split(" by ").next()).unwrap_or_default(),
-        LIVENESS if detail.contains("there is no leader") => "no leader",
-        _ => "",
-    };
-    let message = remove_details_from_reason(&format!("{}: {detail}", violation.name));
-    Some(format!("{message}; {}", remove_details_from_reason(kind)))
+/// Two failures have the same reason if the same check fails first, with the same kind of violation.
+pub(crate) fn find_reason(outcome: &Outcome) -> Option<String> {
+    let check = outcome.violation()?.name;
+    Some(outcome.cause().map_or_else(|| check.to_owned(), Cause::name_failure_kind))
 }
 
 /// The start of a run costs about as much time as this number of events.
@@ -134,6 +126,9 @@ pub(super) struct Search<'a> {
     reason: String,
     /// True if the original run passes without its planted bugs. All variants must then pass without them too.
     has_control: bool,
+    /// Without a control run, settings such as timeouts stay until the last step. A setting without an effect on the
+    /// current run could have one after later edits, and its default could then cause another failure.
+    pub(super) is_last_step: bool,
     exceeds_disk_limit: bool,
     pub(super) runs: u64,
     /// The events of all runs so far. Unlike time, this measure is the same for all machines and thread counts.
@@ -171,6 +166,7 @@ impl<'a> Search<'a> {
             interrupt: environment.interrupt.clone(),
             reason: find_reason(outcome)?,
             has_control: false,
+            is_last_step: false,
             exceeds_disk_limit: false,
             runs: 0,
             work: 0,
@@ -275,6 +271,10 @@ impl<'a> Search<'a> {
     fn try_edit(&self, best: &Case, edit: &Edit, new_seeds: std::ops::Range<u64>) -> Trial {
         // Without a control run, only an unchanged run proves that the edit did not cause the failure.
         let must_keep_run = edit.changes_assumptions(&best.draft) && !self.has_control;
+        if must_keep_run != self.is_last_step {
+            return Trial::default();
+        }
+
         let draft = edit.apply(&best.draft);
         let can_perturb = has_explicit_faults(&draft) && draft.list_faults().next().is_some();
         let new_seeds = new_seeds.filter(|_| !must_keep_run).map(Seed);

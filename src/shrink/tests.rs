@@ -5,10 +5,8 @@ use super::explicit::{
 };
 use super::*;
 use crate::base::Seed;
-use crate::check::{Verdict, ViolationExplanation};
 use crate::engine::InjectionLog;
 use crate::registry;
-use crate::run::CheckResult;
 use crate::scenario::{self, Source};
 
 fn try_read(text: &str) -> Option<Scenario> {
@@ -190,17 +188,19 @@ fn fault_that_the_protocol_does_not_tolerate_can_be_shrunk() {
 }
 
 #[test]
-fn stale_read_and_unwritten_value_are_different_reasons() {
-    let reason = |contradiction: &str| {
-        let detail = Some("first impossible operation: read 3 by process 1 on key 0".to_owned());
-        let check = CheckResult { name: LINEARIZABILITY, verdict: Verdict::Invalid, detail, at: None };
-        let mut outcome = Outcome { checks: vec![check], ..Outcome::default() };
-        let (reason, states, picture) = (Some(contradiction.to_owned()), Vec::new(), String::new());
-        outcome.report.explanation =
-            Some(ViolationExplanation { is_first: true, possible_before: 0, reason, states, picture });
-        search::find_reason(&outcome)
+fn reason_has_the_kind_of_contradiction_and_no_message() {
+    let reason = |text: &str| {
+        let scenario = try_read(text).unwrap();
+        let mut outcome = registry::run(&scenario, scenario.seed, &mut ());
+        outcome.report.explanation = None;
+        for check in &mut outcome.checks {
+            check.detail = None;
+        }
+        find_reason(&outcome).unwrap()
     };
-    let stale = reason("3 had been overwritten by write 4 by process 0");
-    assert_eq!(stale, reason("17 had been overwritten by cas [17,4] by process 2"));
-    assert_ne!(stale, reason("no operation had written 3"));
+
+    let stale = reason(include_str!("../../scenarios/bugs/raft/reads-unconfirmed.toml"));
+    assert_eq!(stale, "linearizability/overwritten-value");
+    let failed = reason(include_str!("../../scenarios/bugs/aerospike/fails-write-in-doubt.toml"));
+    assert_eq!(failed, "linearizability/failed-write");
 }

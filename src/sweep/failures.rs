@@ -8,60 +8,50 @@ use crate::base::{DIGEST_SCHEME, Fork, ForkedSeed, Seed};
 const MAX_SEEDS: usize = 5;
 const MAX_SHAPE: usize = 110;
 
-/// Failures are of the same kind if their messages differ only in numbers, times and details. Two bugs may
-/// cause the same kind of failure.
+/// Groups failures by the name of their kind, which [`Cause::name_failure_kind`](crate::run::Cause::name_failure_kind)
+/// returns. Two bugs may cause the same kind of failure.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct FailureKinds(Vec<FailureKind>);
+pub struct FailureKinds(Vec<(String, FailureKind)>);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FailureKind {
+    /// The start of the message of the first failure.
     pub shape: String,
     pub count: u64,
     pub seeds: Vec<ForkedSeed>,
 }
 
 impl FailureKinds {
-    /// Adds a failure, and returns the number of failures of this kind.
-    pub fn add(&mut self, seed: impl Into<ForkedSeed>, reason: &str) -> u64 {
-        let shape = remove_details_from_reason(reason);
-        let place = self.0.iter().position(|kind| kind.shape == shape).unwrap_or_else(|| {
-            self.0.push(FailureKind { shape, count: 0, seeds: Vec::new() });
+    /// Adds a failure, and returns the number of failures of this kind. `reason` is only displayed.
+    pub fn add_with_kind(&mut self, seed: impl Into<ForkedSeed>, kind: &str, reason: &str) -> u64 {
+        let place = self.0.iter().position(|(name, _)| name == kind).unwrap_or_else(|| {
+            let shape = reason.chars().take(MAX_SHAPE).collect();
+            self.0.push((kind.to_owned(), FailureKind { shape, count: 0, seeds: Vec::new() }));
             self.0.len() - 1
         });
-        let kind = &mut self.0[place];
-        kind.count += 1;
-        if kind.seeds.len() < MAX_SEEDS {
-            kind.seeds.push(seed.into());
+
+        let (_, group) = &mut self.0[place];
+        group.count += 1;
+        if group.seeds.len() < MAX_SEEDS {
+            group.seeds.push(seed.into());
         }
-        kind.count
+        group.count
+    }
+
+    /// Adds a failure of which the caller knows only a text. Texts that differ only in their digits are one kind.
+    /// For the failures of runs, use [`Self::add_with_kind`].
+    pub fn add(&mut self, seed: impl Into<ForkedSeed>, reason: &str) -> u64 {
+        self.add_with_kind(seed, &reason.replace(|c: char| c.is_ascii_digit(), ""), reason)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &FailureKind> {
-        self.0.iter()
+        self.0.iter().map(|(_, group)| group)
     }
-}
 
-pub(crate) fn remove_details_from_reason(reason: &str) -> String {
-    let (mut shape, mut rest) = (String::new(), reason);
-    // The text "election-safety: at 1.2s: two leaders" becomes "election-safety: two leaders".
-    if let Some((check, detail)) = reason.split_once(": ")
-        && let Some((_, detail)) = detail.strip_prefix("at ").and_then(|detail| detail.split_once(": "))
-    {
-        (shape, rest) = (format!("{check}: "), detail);
+    /// Returns each group with the name of its kind.
+    pub fn iter_with_names(&self) -> impl Iterator<Item = (&str, &FailureKind)> {
+        self.0.iter().map(|(name, group)| (name.as_str(), group))
     }
-    // The text "2 operations violate it: …" becomes "2 operations".
-    for end in ["; ", " violate it: ", " violates it: "] {
-        rest = rest.split_once(end).map_or(rest, |(start, _)| start);
-    }
-    let mut in_number = false;
-    for c in rest.chars() {
-        let is_part = c.is_ascii_digit() || (in_number && c == '.');
-        if !is_part || !in_number {
-            shape.push(if is_part { 'N' } else { c });
-        }
-        in_number = is_part;
-    }
-    shape.chars().take(MAX_SHAPE).collect()
 }
 
 const FILE_HEADER: &str = "\
@@ -198,33 +188,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failures_that_differ_only_in_numbers_are_grouped() {
+    fn failures_are_grouped_by_kind_and_not_by_message() {
         let mut kinds = FailureKinds::default();
-        let reasons = [
-            "election-safety: at 1.205279935s: term 7 has two leaders: n1 and n2",
-            "election-safety: at 20.1s: term 12 has two leaders: n0 and n4",
-            "log-matching: at 20.1s: term 12 has two leaders: n0 and n4",
-            "panic: after 5 events: term 7: a is not b (at src/a.rs:7:9)",
-            "panic: after 99 events: term 1: a is not b (at src/a.rs:7:9)",
-            "valid, not as expected",
-            "liveness: no client is answered; n0 is down",
-            "liveness: no client is answered; n1 leads",
+        let failures = [
+            ("election-safety/two-leaders", "term 7 has two leaders"),
+            ("election-safety/two-leaders", "n0 and n4 both lead"),
+            ("liveness/no-leader", "no response"),
+            ("liveness/stalled", "no response"),
         ];
-        let counts: Vec<u64> =
-            reasons.iter().enumerate().map(|(i, reason)| kinds.add(Seed(i as u64), reason)).collect();
-        assert_eq!(counts, [1, 2, 1, 1, 2, 1, 1, 2]);
-        let shapes: Vec<&str> = kinds.iter().map(|kind| &*kind.shape).collect();
-        assert_eq!(
-            shapes,
-            [
-                "election-safety: term N has two leaders: nN and nN",
-                "log-matching: term N has two leaders: nN and nN",
-                "panic: after N events: term N: a is not b (at src/a.rs:N:N)",
-                "valid, not as expected",
-                "liveness: no client is answered",
-            ]
-        );
-        assert_eq!(kinds.iter().next().unwrap().seeds, [Seed(0), Seed(1)]);
+
+        let add = |(seed, (kind, reason))| kinds.add_with_kind(Seed(seed), kind, reason);
+        assert_eq!((0..).zip(failures).map(add).collect::<Vec<_>>(), [1, 2, 1, 1]);
+
+        let (name, first) = kinds.iter_with_names().next().unwrap();
+        assert_eq!((name, first.shape.as_str()), failures[0]);
+        assert_eq!(first.seeds, [Seed(0), Seed(1)]);
     }
 
     #[test]

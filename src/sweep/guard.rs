@@ -10,7 +10,7 @@ use super::{Interrupt, Interrupted};
 use crate::base::{Digest, Seed};
 use crate::check::Verdict;
 use crate::engine::Counters;
-use crate::run::{CheckResult, Measures, Outcome, PANIC, TraceLine, Watcher, catch_panic};
+use crate::run::{Cause, CheckResult, Measures, Outcome, PANIC, TraceLine, Watcher, catch_panic};
 use crate::scenario::Scenario;
 
 pub fn run_guarded(
@@ -25,7 +25,7 @@ pub fn run_guarded(
     let mut progress =
         RunInterrupter { watcher, interrupt, memory, is_interrupted, is_checking, events, digest };
     let result = catch_panic(|| run(scenario, seed, &mut progress));
-    let RunInterrupter { is_interrupted, is_checking, events, digest, .. } = progress;
+    let RunInterrupter { is_interrupted, is_checking, events, digest, memory, .. } = progress;
     if is_interrupted {
         return Err(Interrupted);
     }
@@ -39,24 +39,27 @@ pub fn run_guarded(
         let _ = catch_panic(|| run(scenario, seed, &mut watcher));
         event.map(|TraceLine { time, kind, place, .. }| (time, format!("while handling {kind} {place}")))
     };
-    let message = match result {
+    let panic = match result {
         Ok(mut outcome) => {
-            let panic = outcome.checks.iter_mut().find(|check| check.name == PANIC);
-            if let Some(detail) = panic.and_then(|check| check.detail.as_mut()) {
+            outcome.causes.extend(memory.find_cause());
+
+            let panic = outcome.causes.iter().find_map(|cause| cause.panic.as_ref());
+            let check = outcome.checks.iter_mut().find(|check| check.name == PANIC);
+            if let Some((panic, check)) = panic.zip(check) {
                 // The digest of a panic covers only the completed events, as in early versions.
                 outcome.digest = digest;
                 let event = find_event().map_or(String::new(), |(_, event)| format!(", {event}"));
-                *detail = detail.replacen(':', &(event + ":"), 1);
+                check.detail = Some(format!("at {}{event}: {panic}", outcome.ended));
             }
             return Ok(outcome);
         }
-        Err(message) => message,
+        Err(panic) => panic,
     };
     let event = if is_checking { None } else { find_event() };
     let event = event.map(|(time, event)| (Some(time), format!("; at {time}, {event}")));
     let (at, place) = event.unwrap_or_default();
     let place = if is_checking { "; while checking the history" } else { &place };
-    let detail = Some(format!("after {events} events: {message}{place}"));
+    let detail = Some(format!("after {events} events: {panic}{place}"));
     Ok(Outcome {
         scenario: scenario.name.clone(),
         protocol: scenario.protocol.clone(),
@@ -64,6 +67,7 @@ pub fn run_guarded(
         forks: scenario.forks_of_seed(seed).to_vec(),
         verdict: Verdict::Invalid,
         checks: vec![CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at }],
+        causes: vec![Cause::of_panic(PANIC, panic)],
         digest,
         counters: Counters { events, ..Counters::default() },
         measures: Measures::not_measured(scenario, "the run ended in a panic"),
@@ -143,6 +147,23 @@ mod tests {
             detail.starts_with("after 1 events: two leaders in term 7 (at src/sweep/guard.rs:"),
             "{detail}"
         );
+    }
+
+    #[test]
+    fn kind_of_a_panic_is_its_source_location() {
+        let runner = |_: &Scenario, seed: Seed, _: &mut dyn Watcher| -> Outcome {
+            assert!(seed.0 == 2, "{}", ["one text", "another text"][seed.0 as usize]);
+            panic!("one text")
+        };
+        let [first, reworded, elsewhere] = [0, 1, 2].map(|seed| {
+            let outcome =
+                run_guarded(runner, &read_test_scenario(), Seed(seed), &mut (), &Interrupt::default());
+            outcome.unwrap().cause().unwrap().name_failure_kind()
+        });
+
+        assert!(first.starts_with(&format!("panic/{}:", file!())), "{first}");
+        assert_eq!(first, reworded);
+        assert_ne!(first, elsewhere);
     }
 
     #[test]

@@ -8,10 +8,12 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use super::Stopwatch;
-use crate::run::{LIMITS, Outcome};
+use crate::run::{Cause, LIMITS, Outcome};
 
-/// The detail of the check `limits` ends with this text if the memory limit ended the run.
+/// Saved results have no causes. In them, this text in the check `limits` shows that the memory limit ended the run,
+/// so it must not change.
 pub(crate) const MEMORY_LIMIT_HINT: &str = "see `limits.memory_bytes`";
+const OUT_OF_MEMORY: &str = "memory";
 /// Reading the clock after each event would slow down the run.
 const EVENTS_PER_CLOCK_READING: u64 = 16;
 const SECONDS_PER_MEASUREMENT: f64 = 0.005;
@@ -55,6 +57,11 @@ impl MemoryGuard {
         self.is_exhausted = earlier.is_some_and(|earlier| resident > earlier.max(self.limit));
     }
 
+    /// Returns the cause of the check `limits`, if the guard has ended the run.
+    pub(super) fn find_cause(&self) -> Option<Cause> {
+        self.is_exhausted.then(|| Cause::new(LIMITS, OUT_OF_MEMORY))
+    }
+
     pub(super) fn describe_reached_limit(&self) -> Option<String> {
         let resident = self.resident.filter(|_| self.is_exhausted)?;
         Some(format!("the program uses {} MiB of memory: {MEMORY_LIMIT_HINT}", resident >> 20))
@@ -62,8 +69,7 @@ impl MemoryGuard {
 }
 
 pub(crate) fn has_exhausted_memory(outcome: &Outcome) -> bool {
-    let limits = outcome.checks.iter().filter(|check| check.name == LIMITS);
-    limits.filter_map(|check| check.detail.as_ref()).any(|detail| detail.ends_with(MEMORY_LIMIT_HINT))
+    outcome.causes.contains(&Cause::new(LIMITS, OUT_OF_MEMORY))
 }
 
 /// Returns 0 if the peak is unknown.

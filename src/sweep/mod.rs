@@ -25,7 +25,6 @@ pub use check::{CheckLimits, ConsistencyAnalysis, RequestedConsistency, check_co
 pub use coverage::{EventCoverage, FaultCoverage, is_expected_violation};
 pub(crate) use determinism::run_twice_and_record_digests;
 pub use determinism::{EventDigestRecorder, RunDifference, run_twice};
-pub(crate) use failures::remove_details_from_reason;
 pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
 pub use guard::{has_panicked, run_guarded};
 pub use guide::{Guide, StateCoverage};

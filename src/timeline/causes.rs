@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::debug_text::DebugText;
 use super::operations::{Operations, PlacedOperation};
 use super::recording::{Cause, Delivery, Message, Observation, Recording, RolePeriod};
 use crate::base::SimTime;
+use crate::history::Value;
+use crate::monitor::{ObservationMeaning, Role};
 
 /// Earlier messages rarely matter, and a chain of heartbeats can reach back to the start of the run.
 const MAX_CHAIN_MESSAGES: usize = 4;
@@ -49,7 +50,7 @@ impl Recording {
         let mut latest_by_sender = BTreeMap::new();
         for step in call.origin.map_or(last, |origin| origin.released_in)..last {
             let is_other_reply = |other: &Message| {
-                other.to == reply.to && other.kind == reply.kind && other.from != reply.from
+                other.to == reply.to && other.variant == reply.variant && other.from != reply.from
             };
             if let Some((_, other)) =
                 self.find_received_message(step).filter(|(_, other)| is_other_reply(other))
@@ -69,7 +70,7 @@ impl Recording {
         let own = self.find_role(lane, at)?;
 
         let is_rival = |other: &&RolePeriod| {
-            other.role == "leader" && other.lane != lane && self.are_in_same_group([other.lane, lane])
+            other.role == Role::Leader && other.lane != lane && self.are_in_same_group([other.lane, lane])
         };
         let is_newer = |other: &&RolePeriod| {
             (own.period.start..at).contains(&other.period.start) && other.term != own.term
@@ -83,25 +84,26 @@ impl Recording {
         &self,
         lane: usize,
         last: usize,
-        key: Option<&str>,
+        key: Option<&Value>,
     ) -> Vec<&Observation> {
         let is_start = |&step: &usize| self.steps[step].lane == lane && self.steps[step].kind == "start";
         let steps = (0..=last).rfind(is_start).unwrap_or(0)..=last;
         let is_relevant = |observation: &&Observation| {
-            steps.contains(&observation.origin.released_in) && self.find_observer(observation) == lane && {
-                let text = DebugText(&observation.text);
-                text.name() != "Role"
-                    && key.zip(text.find_field("key")).is_none_or(|(key, other)| key == other)
-            }
+            let is_own =
+                steps.contains(&observation.origin.released_in) && self.find_observer(observation) == lane;
+            let is_role =
+                matches!(observation.meaning, ObservationMeaning::Role(..) | ObservationMeaning::RoleInGroup);
+            let is_of_other_key = key.zip(observation.key.as_ref()).is_some_and(|(key, other)| key != other);
+            is_own && !is_role && !is_of_other_key
         };
-        let name = |observation: &'_ Observation| DebugText(&observation.text).name().to_owned();
         let relevant = || self.observations.iter().rev().filter(is_relevant);
-        let mut latest: Vec<&Observation> =
-            relevant().find(|other| name(other) == "Applied").into_iter().collect();
+
+        let applied = relevant().find(|other| other.meaning == ObservationMeaning::Applied);
+        let mut latest: Vec<&Observation> = applied.into_iter().collect();
         for observation in relevant() {
             if latest.len() == MAX_STATE_OBSERVATIONS {
                 break;
-            } else if latest.iter().all(|other| name(other) != name(observation)) {
+            } else if latest.iter().all(|other| other.kind != observation.kind) {
                 latest.push(observation);
             }
         }

@@ -97,7 +97,12 @@ pub(super) fn write_trace(
         events.write_period(operation.lane, &period, ["operation", &operation.label], args)?;
     }
     for role in &recording.roles {
-        events.write_period(role.lane, &role.period, ["role", &role.role], json!({"term": role.term}))?;
+        events.write_period(
+            role.lane,
+            &role.period,
+            ["role", role.name_role()],
+            json!({"term": role.term}),
+        )?;
     }
     for fault in &recording.faults {
         events.write_period(

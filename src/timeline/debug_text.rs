@@ -1,50 +1,20 @@
-//! Reads and shortens the `Debug` output of messages and observations, which every protocol has.
+//! Shortens the `Debug` output of messages and observations for display.
 
 const MAX_CHARACTERS: usize = 600;
 /// Numbers with this many digits are almost always hashes.
 const MIN_HASH_DIGITS: usize = 17;
 const KEPT_HASH_DIGITS: usize = 6;
 
-#[derive(Clone, Copy)]
-pub(super) struct DebugText<'a>(pub(super) &'a str);
-
-impl<'a> DebugText<'a> {
-    /// If a node hosts several groups, each observation begins with its group, as in `g2: Applied { … }`.
-    pub(super) fn group(self) -> Option<&'a str> {
-        let (group, _) = self.0.split_once(": ")?;
-        (!group.is_empty() && group.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit()))
-            .then_some(group)
-    }
-
-    /// Skips the wrappers of roles and logs, so the name of `Log(Applied { … })` is `Applied`.
-    pub(super) fn name(self) -> &'a str {
-        if let Some(group) = self.group() {
-            return DebugText(&self.0[group.len() + ": ".len()..]).name();
+/// Shortens a text to its first word, without the wrappers of roles: `First(Vote { … })` becomes `Vote`.
+pub(super) fn shorten_to_first_word(text: &str) -> Option<&str> {
+    let inner = ["First(", "Second("].iter().find_map(|wrapper| text.strip_prefix(wrapper));
+    match inner.filter(|inner| inner.starts_with(char::is_uppercase)) {
+        Some(inner) => shorten_to_first_word(inner),
+        None if text.starts_with(char::is_alphabetic) => {
+            text.split(|c: char| !c.is_alphanumeric() && c != '_').next()
         }
-        let inner = ["First(", "Second(", "Log("].iter().find_map(|wrapper| self.0.strip_prefix(wrapper));
-        match inner.filter(|inner| inner.starts_with(char::is_uppercase)) {
-            Some(inner) => DebugText(inner).name(),
-            None if self.0.starts_with(char::is_alphabetic) => {
-                self.0.split(is_separator).next().unwrap_or_default()
-            }
-            None => "",
-        }
+        None => None,
     }
-
-    pub(super) fn find_field(self, name: &str) -> Option<&'a str> {
-        let starts = self.0.match_indices(name).filter(|(at, _)| self.0[..*at].ends_with(' '));
-        let mut values = starts.filter_map(|(at, _)| self.0[at + name.len()..].strip_prefix(": "));
-        values.next()?.split([',', ' ']).next()
-    }
-
-    pub(super) fn list_words(self) -> impl Iterator<Item = &'a str> {
-        self.0.split(is_separator).filter(|word| !word.is_empty())
-    }
-}
-
-/// Ballots such as `2.1`, tags such as `50.1'20` and shortened hashes are single words.
-fn is_separator(c: char) -> bool {
-    !c.is_alphanumeric() && !"_.'…".contains(c)
 }
 
 /// Keeps only the first digits of hashes, which are enough to compare them and to find them in the trace.
@@ -107,14 +77,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_fields_are_found_inside_wrappers() {
-        let text = DebugText("First(Log(Applied { last_index: 7, index: 3, tag: 50.1'20 }))");
-        assert_eq!(text.name(), "Applied");
-        assert_eq!(
-            ["index", "tag", "last"].map(|name| text.find_field(name)),
-            [Some("3"), Some("50.1'20"), None]
-        );
-        assert_eq!(["Taken(5)", "Log(5)", "17"].map(|text| DebugText(text).name()), ["Taken", "Log", ""]);
+    fn first_word_is_found_inside_wrappers() {
+        let words = ["Second(First(Vote { term: 7 }))", "First(5)", "17"].map(shorten_to_first_word);
+        assert_eq!(words, [Some("Vote"), Some("First"), None]);
     }
 
     #[test]

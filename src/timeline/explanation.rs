@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::clash::{Clash, find_clashing_observation};
 use super::debug_text::{escape_control_characters, fit_debug_text};
 use super::operations::{HistoryViolation, Operations, PlacedOperation};
 use super::recording::{Delivery, FaultPeriod, Message, Recording, RolePeriod, Step};
 use crate::base::{SimDuration, SimTime};
-use crate::history::Completion;
+use crate::history::{Completion, Value};
 use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
 
 const MAX_OPERATIONS: usize = 6;
@@ -198,7 +197,7 @@ impl<'a> Explanation<'a> {
         let text = format!("{node} answered {} at {}{role}.", quote(&response.text), format_time(at));
         self.add(2, text, Some(Subject::Message(index)));
         let Some(origin) = response.origin else { return };
-        self.explain_state(response.from, origin.released_in, operation.key.as_deref());
+        self.explain_state(response.from, origin.released_in, operation.key_value.as_ref());
         let chain = recording.find_causal_chain(origin.created_in, self.operations);
         let is_local = chain.iter().all(|&step| recording.steps[step].kind != "message");
         if is_impossible && is_local && chain.iter().any(|&step| recording.steps[step].kind == "request") {
@@ -254,7 +253,7 @@ impl<'a> Explanation<'a> {
         }
     }
 
-    fn explain_state(&mut self, lane: usize, step: usize, key: Option<&str>) {
+    fn explain_state(&mut self, lane: usize, step: usize, key: Option<&Value>) {
         let recording = self.recording;
         let node = &recording.lane_names[lane];
         let latest = recording.find_latest_observations(lane, step, key);
@@ -287,14 +286,11 @@ impl<'a> Explanation<'a> {
         steps.sort_unstable();
         steps.dedup();
         for step in steps {
-            let Step { time, lane, kind, text, .. } = &recording.steps[step];
+            let Step { time, lane, .. } = &recording.steps[step];
             let (node, at) = (&recording.lane_names[*lane], format_time(*time));
             let called = self.operations.find_called_in(step).filter(|_| step != last);
             let (text, subject) = match (called, recording.find_received_message(step)) {
-                (Some(operation), _) => {
-                    let call = operation.label.split(" → ").next().unwrap_or_default();
-                    (format!("{node} called `{call}`"), Subject::Step(step))
-                }
+                (Some(operation), _) => (format!("{node} called `{}`", operation.call), Subject::Step(step)),
                 (None, Some((index, message))) => {
                     let from = &recording.lane_names[message.from];
                     let sent = format_time(message.sent);
@@ -305,7 +301,7 @@ impl<'a> Explanation<'a> {
                         Subject::Message(index),
                     )
                 }
-                (None, None) => (describe_local_step(node, kind, text), Subject::Step(step)),
+                (None, None) => (describe_local_step(recording, step), Subject::Step(step)),
             };
             self.add(2, format!("At {at}, {text}."), Some(subject));
         }
@@ -323,18 +319,10 @@ impl<'a> Explanation<'a> {
 
     fn explain_clash(&mut self, check: &CheckResult, violating: usize) {
         let recording = self.recording;
-        let detail = remove_time_prefix(check);
         self.add_claim(check);
-        let earlier =
-            find_clashing_observation(recording, check.name, detail, violating).map(|clash| match clash {
-                Clash::Exact(index) => (index, ""),
-                Clash::Similar(index) => {
-                    (index, " Of the earlier observations, this one is the most similar.")
-                }
-            });
-        for (index, note) in
-            earlier.into_iter().chain([(violating, " This observation violates the invariant.")])
-        {
+
+        let earlier = recording.clashes.iter().filter(|&&index| index < violating).map(|&index| (index, ""));
+        for (index, note) in earlier.chain([(violating, " This observation violates the invariant.")]) {
             let observation = &recording.observations[index];
             let step = observation.origin.released_in;
             let Step { time, lane, .. } = recording.steps[step];
@@ -457,20 +445,23 @@ impl<'a> Explanation<'a> {
     }
 }
 
-fn describe_local_step(node: &str, kind: &str, text: &str) -> String {
-    match kind {
-        "timer" if text.starts_with("client timer") => format!("a timer of {node} fired"),
+fn describe_local_step(recording: &Recording, step: usize) -> String {
+    let Step { lane, kind, text, is_restart, .. } = &recording.steps[step];
+    let node = &recording.lane_names[*lane];
+    match *kind {
+        "timer" if *lane >= recording.nodes => format!("a timer of {node} fired"),
         "timer" => format!("the timer {} of {node} fired", quote(text)),
         "durable" => format!("a sync of {node} ended"),
-        "start" if text.is_empty() || text == "incarnation 0" => format!("{node} started"),
-        "start" => format!("{node} restarted"),
+        "start" if *is_restart => format!("{node} restarted"),
+        "start" => format!("{node} started"),
         "admin" => format!("{node} received the admin command {}", quote(text)),
         _ => format!("{node} had a {kind} event: {text}"),
     }
 }
 
-fn describe_role(RolePeriod { role, term, .. }: &RolePeriod) -> String {
-    if term.is_empty() { role.clone() } else { format!("{role} in {term}") }
+fn describe_role(period: &RolePeriod) -> String {
+    let role = period.name_role();
+    if period.term.is_empty() { role.to_owned() } else { format!("{role} in {}", period.term) }
 }
 
 fn remove_time_prefix(check: &CheckResult) -> &str {

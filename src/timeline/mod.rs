@@ -18,7 +18,6 @@
 
 mod causes;
 mod chrome;
-mod clash;
 mod debug_text;
 mod explanation;
 mod fault_periods;

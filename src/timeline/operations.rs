@@ -37,7 +37,11 @@ pub(super) struct PlacedOperation {
     pub(super) outcome: Completion,
     /// For example, `read → 5`.
     pub(super) label: String,
+    /// The label without the result.
+    pub(super) call: String,
     pub(super) key: Option<String>,
+    /// The key before it was shortened for display.
+    pub(super) key_value: Option<Value>,
     /// For example, `process 3, line 18`.
     pub(super) origin: String,
     pub(super) call_step: Option<usize>,
@@ -219,6 +223,7 @@ fn place(
         if input.is_nil() || f.is_read() { String::new() } else { format!(" {}", input.to_short_text()) };
     let has_result = *outcome == Completion::Ok && (output != input || f.is_read() || f.name() == "propose");
     let result = if has_result { format!(" → {}", output.to_short_text()) } else { String::new() };
+    let call = format!("{}{argument}", shorten_text(f));
     let positions = history.file_positions();
     PlacedOperation {
         source,
@@ -227,7 +232,9 @@ fn place(
         end: returned.map(time),
         point: None,
         outcome: *outcome,
-        label: format!("{}{argument}{result}", shorten_text(f)),
+        label: format!("{call}{result}"),
+        call,
+        key_value: key.clone(),
         key: key.as_ref().map(Value::to_short_text),
         origin: format!(
             "{}, {}",

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use super::MAX_EVENTS;
-use super::debug_text::{DebugText, shorten_debug_text};
+use super::debug_text::{shorten_debug_text, shorten_to_first_word};
 use super::fault_periods::FaultPeriodRecorder;
 use super::recording::{Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step};
 use crate::base::{Address, ClientId, Digest, LinkId, NodeId, Seed, SimTime};
+use crate::monitor::{ObservationId, ObservationMeaning, ObservationSummary, Role};
 use crate::run::{LIMITS, MessageDetail, Outcome, PANIC, RunDetail, Watcher, catch_panic};
 use crate::scenario::Scenario;
 
@@ -55,7 +56,8 @@ struct NodeRecord {
     unsynced_writes: VecDeque<Option<usize>>,
     held_outputs: VecDeque<Option<usize>>,
     role: Option<usize>,
-    /// `Role` observations are preferred to `Process::leads`, because they also name followers and ballots.
+    has_crashed: bool,
+    /// Observations of roles are preferred to `Process::leads`, because they also name followers and ballots.
     reports_roles: bool,
     leads: Option<u64>,
 }
@@ -88,6 +90,11 @@ impl<'a> RunRecorder<'a> {
         let again = catch_panic(|| runner(&scenario, outcome.seed, &mut recorder));
         let has_begun = recorder.first_recorded_event.is_some();
         let RunRecorder { mut recording, faults, due_at_crash, window, now, is_stopped, .. } = recorder;
+        let check = outcome.violation().map(|violation| violation.name);
+        let cause = again.iter().flat_map(|again| &again.causes).find(|cause| Some(cause.check) == check);
+        recording.clashes = cause.iter().flat_map(|cause| &cause.clashes).map(|clash| clash.0).collect();
+        recording.clashes.sort_unstable();
+        recording.clashes.dedup();
         recording.is_nondeterministic =
             !is_stopped && !has_check(PANIC) && again.is_ok_and(|again| again.digest != outcome.digest);
         recording.period.end = if is_stopped { now } else { now.max(outcome.ended) }.min(window.period.end);
@@ -100,6 +107,20 @@ impl<'a> RunRecorder<'a> {
             recording.messages[message].delivery = Delivery::Lost { why };
         }
         recording
+    }
+
+    /// Begins or ends the recording at the edges of the window.
+    fn advance(&mut self, event: u64, now: SimTime) {
+        self.now = now;
+        self.recording.last_event = event;
+        self.is_stopped |= now >= self.window.period.end;
+
+        let is_in_window =
+            !self.is_stopped && event >= self.window.first_event && now >= self.window.period.start;
+        if is_in_window && self.first_recorded_event.is_none() {
+            self.first_recorded_event = Some(event);
+            self.recording.period.start = now;
+        }
     }
 
     fn is_recording(&self) -> bool {
@@ -117,7 +138,8 @@ impl<'a> RunRecorder<'a> {
 
     fn add_step(&mut self, lane: usize, kind: &'static str, text: String, cause: Cause) -> usize {
         let Recording { steps, last_event, .. } = &mut self.recording;
-        steps.push(Step { event: *last_event, time: self.now, lane, kind, text, cause });
+        let is_restart = kind == "start" && self.nodes.get(lane).is_some_and(|node| node.has_crashed);
+        steps.push(Step { event: *last_event, time: self.now, lane, kind, text, cause, is_restart });
         if let Some(node) = self.nodes.get_mut(lane) {
             node.last_step = Some(steps.len() - 1);
         }
@@ -142,13 +164,14 @@ impl<'a> RunRecorder<'a> {
     fn add_message(&mut self, message: MessageDetail<'_>, origin: Option<Origin>, ended: SimTime) -> usize {
         let [from, to] = [message.link.from, message.link.to].map(|place| self.find_lane(place));
         let text = shorten_debug_text(&(message.text)());
-        let name = Some(DebugText(&text).name()).filter(|name| message.kind == "message" && !name.is_empty());
+        let name = shorten_to_first_word(&text).filter(|_| message.kind == "message");
         let (kind, request, sent) = (name.unwrap_or(message.kind).to_owned(), message.request, self.now);
         let messages = &mut self.recording.messages;
         messages.push(Message {
             from,
             to,
             kind,
+            variant: message.variant,
             text,
             request,
             origin,
@@ -217,30 +240,35 @@ impl<'a> RunRecorder<'a> {
         let due: Vec<TransitKey> = to_node.map(|(key, _)| *key).filter(|key| key.2 < self.now).collect();
         self.due_at_crash.extend(due.iter().filter_map(|key| self.in_transit.remove_entry(key)));
         self.nodes[lane].unsynced_writes.clear();
+        self.nodes[lane].has_crashed = true;
         self.change_role(lane, None);
     }
 
-    fn on_observed(&mut self, lane: usize, text: &str, violated: &[&'static str]) {
-        let (origin, text) = (self.find_origin_of_output(lane), shorten_debug_text(text));
-        let fields = DebugText(&text);
-        if let Some(role) =
-            fields.find_field("role").filter(|_| fields.name() == "Role" && fields.group().is_none())
-        {
-            let describe = |name| Some(format!("{name} {}", fields.find_field(name)?));
-            let term = ["term", "ballot", "epoch", "view"].into_iter().find_map(describe);
+    fn on_observed(
+        &mut self,
+        lane: usize,
+        text: &str,
+        summary: ObservationSummary,
+        violated: &[&'static str],
+    ) {
+        let ObservationSummary { kind, key, meaning } = summary;
+        let origin = self.find_origin_of_output(lane);
+
+        if let ObservationMeaning::Role(role, term) = &meaning {
             self.nodes[lane].reports_roles = true;
-            self.change_role(lane, Some((role.to_lowercase(), term.unwrap_or_default())));
+            self.change_role(lane, Some((*role, term.clone())));
         }
+
         let Recording { violations, observations, .. } = &mut self.recording;
         for &name in violated {
             if violations.iter().all(|(known, _)| *known != name) {
                 violations.push((name, observations.len()));
             }
         }
-        observations.push(Observation { origin, text });
+        observations.push(Observation { origin, text: shorten_debug_text(text), kind, key, meaning });
     }
 
-    fn change_role(&mut self, lane: usize, new: Option<(String, String)>) {
+    fn change_role(&mut self, lane: usize, new: Option<(Role, String)>) {
         let roles = &mut self.recording.roles;
         if let Some(old) = self.nodes[lane].role.map(|index| &mut roles[index]) {
             if new.as_ref().is_some_and(|(role, term)| (role, term) == (&old.role, &old.term)) {
@@ -263,7 +291,7 @@ impl<'a> RunRecorder<'a> {
         }
         node.held_outputs.resize(held_outputs, node.last_step);
         if std::mem::replace(&mut node.leads, leads) != leads && !node.reports_roles {
-            self.change_role(lane, leads.map(|term| ("leader".to_owned(), format!("term {term}"))));
+            self.change_role(lane, leads.map(|term| (Role::Leader, format!("term {term}"))));
         }
     }
 
@@ -282,19 +310,9 @@ impl Watcher for RunRecorder<'_> {
 
     fn on_detail(&mut self, event: u64, at: SimTime, detail: RunDetail<'_>) {
         // The time of a history event comes from the client, and can be missing.
-        if !matches!(detail, RunDetail::HistoryEvent) {
-            self.now = at;
-        }
-        self.recording.last_event = event;
-        self.is_stopped |= self.now >= self.window.period.end;
+        self.advance(event, if matches!(detail, RunDetail::HistoryEvent) { self.now } else { at });
         if self.is_stopped {
             return;
-        }
-        if self.first_recorded_event.is_none()
-            && event >= self.window.first_event
-            && self.now >= self.window.period.start
-        {
-            (self.first_recorded_event, self.recording.period.start) = (Some(event), self.now);
         }
         self.faults.record(self.now, detail);
         match detail {
@@ -323,9 +341,16 @@ impl Watcher for RunRecorder<'_> {
                 self.add_step(lane, kind, shorten_debug_text(&text()), Cause::None);
             }
             RunDetail::Synced { writes } => self.on_synced(writes),
-            RunDetail::Observed { node, text, violated } => self.on_observed(node.index(), &text(), violated),
+            RunDetail::Observed { node, text, summary, violated } => {
+                self.on_observed(node.index(), &text(), summary(), violated);
+            }
             _ => {}
         }
+    }
+
+    fn identify_next_observation(&mut self, event: u64, at: SimTime) -> Option<ObservationId> {
+        self.advance(event, at);
+        self.is_recording().then_some(ObservationId(self.recording.observations.len()))
     }
 
     fn on_event(&mut self, _: Digest) -> bool {

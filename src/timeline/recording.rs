@@ -6,6 +6,8 @@ use std::ops::Range;
 
 use crate::base::SimTime;
 use crate::check::SelectedModel;
+use crate::history::Value;
+use crate::monitor::{ObservationMeaning, Role};
 use crate::process::RequestId;
 use crate::scenario::Scenario;
 
@@ -30,6 +32,8 @@ pub(super) struct Recording {
     pub(super) faults: Vec<FaultPeriod>,
     /// For each violated invariant, the index of the observation that violated it.
     pub(super) violations: Vec<(&'static str, usize)>,
+    /// The indices of the earlier observations that clash with the violation of the run.
+    pub(super) clashes: Vec<usize>,
     /// For each event of the history, the step in which a client recorded it.
     pub(super) history_steps: Vec<Option<u32>>,
     pub(super) setup: Option<(Scenario, SelectedModel)>,
@@ -45,6 +49,8 @@ pub(super) struct Step {
     /// The text is empty if the cause is a message.
     pub(super) text: String,
     pub(super) cause: Cause,
+    /// True if a node starts after a crash.
+    pub(super) is_restart: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,7 +65,9 @@ pub(super) enum Cause {
 pub(super) struct Message {
     pub(super) from: usize,
     pub(super) to: usize,
+    /// The label of the message. Use `variant` to compare messages.
     pub(super) kind: String,
+    pub(super) variant: u64,
     pub(super) text: String,
     pub(super) request: Option<RequestId>,
     /// `None` if the message was sent before the recording began.
@@ -87,16 +95,29 @@ pub(super) enum Delivery {
 pub(super) struct Observation {
     pub(super) origin: Origin,
     pub(super) text: String,
+    pub(super) kind: u64,
+    pub(super) key: Option<Value>,
+    pub(super) meaning: ObservationMeaning,
 }
 
 pub(super) struct RolePeriod {
     pub(super) lane: usize,
     /// An open period ends at [`SimTime::MAX`].
     pub(super) period: Range<SimTime>,
-    /// In lower case, such as `leader`.
-    pub(super) role: String,
+    pub(super) role: Role,
     /// For example, `term 3` or `ballot 2.1`.
     pub(super) term: String,
+}
+
+impl RolePeriod {
+    pub(super) fn name_role(&self) -> &'static str {
+        match self.role {
+            Role::Follower => "follower",
+            Role::Candidate => "candidate",
+            Role::Leader => "leader",
+            Role::Stopped => "stopped",
+        }
+    }
 }
 
 pub(super) struct FaultPeriod {

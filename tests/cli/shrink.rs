@@ -78,6 +78,97 @@ fn time_limit_keeps_a_scenario_with_its_files() {
     folder.atropos(&format!("run {}", report["file"].as_str().unwrap())).with(0);
 }
 
+const SKIPS_REPLICATION: &str = "protocol = 'aerospike'
+nodes = 5
+duration = '6s'
+bugs = ['aerospike/skips-replication']
+network.latency = { uniform = ['0.5ms', '3ms'] }
+clients = { count = 4, keys = 8, timeout = '400ms' }
+faults = [{ kind = 'crash', target = 'random', every = '1s', for = '500ms' }]
+
+[aerospike]
+heartbeat_interval = '40ms'
+heartbeat_timeout = 3
+tend_interval = '100ms'
+transaction_timeout = '300ms'
+mode = 'ap'";
+
+#[test]
+fn unfinished_search_keeps_a_smaller_saved_result() {
+    let folder = Folder::new("shrink-keeps");
+    folder.write("bug.toml", SKIPS_REPLICATION);
+    let read_files = || {
+        ["scenario.toml", "shrink.json", "timeline.html"]
+            .map(|name| folder.read(&format!("results/bug/shrunk-0x0/{name}")))
+    };
+    let count_operations = |report: &Value| report["shrunk"]["operations"].as_u64().unwrap();
+
+    let large = shrink(&folder, "--for 1ns");
+    let small = shrink(&folder, "--effort 1");
+    assert!(count_operations(&small) < count_operations(&large), "{small:#}");
+    let saved = read_files();
+
+    let kept = shrink(&folder, "--for 1ns");
+    assert_eq!((&kept["kept_saved_result"], &kept["shrunk"]), (&true.into(), &small["shrunk"]));
+    let text = folder.atropos("shrink bug.toml --for 1ns").with(0).out;
+    assert!(text.contains("is smaller than the result of this search"), "{text}");
+    assert!(read_files() == saved);
+
+    let other_settings = shrink(&folder, "--for 1ns --set clients.keys=7");
+    assert!(other_settings["kept_saved_result"].is_null() && read_files() != saved);
+}
+
+#[test]
+fn failed_sync_is_a_fault() {
+    let folder = Folder::new("shrink-sync");
+    let text = "protocol = 'arangodb'
+duration = '2.7s'
+seed = 28
+disk = { fail_sync = 0.005123571867495432, sync = '2ms' }
+check.stop_at_violation = true
+network.latency = '1ms'
+
+[clients]
+count = 3
+keys = 1
+reads = 5
+retry = '95ms'
+think = { exponential = { min = '0s', mean = '200ms' } }
+until = '1.1s'
+
+[arangodb]
+active_coordinators = 1
+compaction_step = 5
+coordinators = 3
+dbservers = 4
+fence_reads = true
+grace = '400ms'
+prompt_handover = true
+schedulers = 1
+secondaries = 5
+timers = 'fast'";
+    folder.write("bug.toml", text);
+
+    let report = shrink(&folder, "--for 1ns --set check.levels=['linearizable']");
+    let scenario = folder.read(report["file"].as_str().unwrap());
+    assert!(scenario.contains("failed sync") && scenario.contains("(`disk.fail_sync`)"), "{scenario}");
+    assert!(report["original"]["faults"].as_u64() > Some(0) && report["shrunk"]["faults"].as_u64() > Some(0));
+    assert_eq!(report["explicit_faults"], false);
+}
+
+#[test]
+fn unwritable_result_is_an_error() {
+    let folder = Folder::new("shrink-unwritable");
+    folder.write("bug.toml", SKIPS_REPLICATION);
+    folder.write("file", "");
+    folder.write("results/bug/shrunk-0x0/timeline.html/inside", "");
+
+    for out in ["file", "results"] {
+        let ended = folder.atropos(&format!("shrink bug.toml --out {out}")).with(2);
+        assert!(ended.err.contains("cannot write"), "{}", ended.err);
+    }
+}
+
 #[test]
 fn passing_seed_is_an_error_and_writes_nothing() {
     let folder = Folder::new("shrink-valid");

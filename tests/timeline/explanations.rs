@@ -24,7 +24,6 @@ fn assert_contains_in_order(text: &str, parts: &[&str]) {
         .fold(text, |rest, part| rest.split_once(part).unwrap_or_else(|| panic!("{part}:\n{text}")).1);
 }
 
-/// The rules that find the earlier observation depend on the texts of the violations.
 #[test]
 fn each_planted_bug_has_an_exact_explanation() {
     let (folder, mut count) = (Folder::new("planted"), 0);
@@ -42,16 +41,10 @@ fn each_planted_bug_has_an_exact_explanation() {
             "convergence-after-heal" => &["At the end, n0 is "],
             // The nodes report their groups when they start, so there is no earlier cause.
             "zone-spread" => &[" 1. n", " 2. n", "violates the invariant."],
-            // The violation is that the acceptor made no observation.
-            "chosen-by-quorum" => &["violates the invariant.\n      At "],
             _ => &[" 1. n", "\n      At ", " 2. n", "violates the invariant.\n      At "],
         };
         assert_contains_in_order(&text, required);
-        let is_vague = text.contains("most similar") && !text.contains("`chosen-by-quorum`");
-        assert!(
-            !is_vague && !text.contains("reached its limit") && !text.contains("not deterministic"),
-            "{bug}: {text}"
-        );
+        assert!(!text.contains("reached its limit") && !text.contains("not deterministic"), "{bug}: {text}");
         count += 1;
     }
     assert!(count > 60, "{count}");

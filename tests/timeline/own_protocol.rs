@@ -1,8 +1,10 @@
 //! Timelines of a protocol and a monitor outside the crate.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use atropos::base::keys::CheckSpec;
+use atropos::check::Verdict;
 use atropos::prelude::*;
 use atropos::scenario::{Source, read};
 use atropos::sweep::{Interrupt, run_guarded};
@@ -83,6 +85,36 @@ impl Monitor<Issued> for TicketMonitor {
     }
 }
 
+/// Unlike `TicketMonitor`, supplies evidence. Its message names neither the ticket nor a node.
+#[derive(Default)]
+struct ExactMonitor {
+    issuers: BTreeMap<u64, NodeId>,
+    earlier: Observations<Issued>,
+    violations: Violations,
+}
+
+impl Monitor<Issued> for ExactMonitor {
+    fn observe(&mut self, at: SimTime, node: NodeId, issued: &Issued) {
+        self.earlier.record(node, issued);
+
+        if let Some(first) = self.issuers.insert(issued.0, node) {
+            let evidence = Evidence::new("issued-twice", "see ticket 6")
+                .with_nodes([first, node])
+                .with_clash(self.earlier.find_last(|_, earlier| earlier.0 == issued.0));
+            self.violations.record(at, UNIQUE, Err(evidence));
+        }
+    }
+
+    fn violations(&self) -> &Violations {
+        &self.violations
+    }
+}
+
+fn run_with_evidence(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    let simulation = Simulation::<Ring, _, _>::new(Bug::RepeatsTicketAt(seed.0));
+    simulation.with_monitor(ExactMonitor::default()).run(scenario, seed, watcher)
+}
+
 /// The seed is the count at which the bug occurs.
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let bug =
@@ -102,11 +134,18 @@ fn format_scenario(protocol: &str, count: u64) -> String {
 }
 
 #[test]
-fn own_invariant_is_explained_from_debug_output() {
-    let (outcome, timeline) = record(&create_registry(), &format_scenario("repeats", 7));
+fn own_invariant_is_explained_by_its_clashes() {
+    let registry = Registry::builtin().with(Protocol::new("exact", "A ring.", run_with_evidence));
+    let (outcome, timeline) = record(&registry, &format_scenario("exact", 7));
+
+    let cause = outcome.cause().unwrap();
+    assert_eq!(cause.name_failure_kind(), "unique-tickets/issued-twice");
+    assert_eq!(cause.nodes, [NodeId(2), NodeId(1)]);
+    assert_eq!(cause.clashes, [], "only the recording run keeps observations");
+
     let expected = [
-        "`unique-tickets` is violated: n1 repeats 2.",
-        "  1. n2 reported `Issued(2)` at 0.002s. Of the earlier observations, this one is the most similar.",
+        "`unique-tickets` is violated: see ticket 6.",
+        "  1. n2 reported `Issued(2)` at 0.002s.",
         "    At 0s, n0 started.",
         "    At 0.001s, n1 received `Token(1)` from n0.",
         "    At 0.002s, n2 received `Token(2)` from n1.",
@@ -117,6 +156,48 @@ fn own_invariant_is_explained_from_debug_output() {
         "    At 0.007s, n1 received `Token(7)` from n0.",
     ];
     assert_eq!(timeline.explain_failure(&outcome), expected);
+}
+
+#[test]
+fn violation_without_evidence_shows_only_its_observation() {
+    let (outcome, timeline) = record(&create_registry(), &format_scenario("repeats", 7));
+    let lines = timeline.explain_failure(&outcome);
+
+    assert_eq!(outcome.cause().unwrap().name_failure_kind(), "unique-tickets/unique-tickets");
+    assert_eq!(lines[0], "`unique-tickets` is violated: n1 repeats 2.");
+    assert_eq!(lines[1], "  1. n1 reported `Issued(2)` at 0.007s. This observation violates the invariant.");
+}
+
+#[test]
+fn declared_check_that_no_monitor_reports_is_unknown() {
+    struct WithoutViolations;
+
+    impl Monitor<Issued> for WithoutViolations {
+        fn observe(&mut self, _: SimTime, _: NodeId, _: &Issued) {}
+    }
+
+    fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+        let simulation = Simulation::<Ring, _, _>::new(Bug::RepeatsTicketAt(u64::MAX));
+        let violations = match seed.0 {
+            0 => return simulation.run(scenario, seed, watcher),
+            1 => return simulation.with_monitor(WithoutViolations).run(scenario, seed, watcher),
+            2 => Violations::new(&[UNIQUE]),
+            _ => Violations::only(&[]),
+        };
+        simulation.with_monitor(TicketMonitor(0, violations)).run(scenario, seed, watcher)
+    }
+
+    let registry = Registry::builtin().with(Protocol::new("ring", "A ring.", run).with_checks(&[UNIQUE]));
+    let checks = [0, 1, 2, 3].map(|seed| {
+        let (outcome, _) =
+            record(&registry, &format!("protocol = 'ring'\nnodes = 3\nduration = '9ms'\nseed = {seed}"));
+        outcome.checks.into_iter().find(|check| check.name == UNIQUE.name)
+    });
+
+    let verdicts = checks.each_ref().map(|check| check.as_ref().map(|check| check.verdict));
+    assert_eq!(verdicts, [Some(Verdict::Unknown), Some(Verdict::Unknown), Some(Verdict::Valid), None]);
+    let remedy = checks[1].as_ref().unwrap().detail.as_ref().unwrap();
+    assert!(remedy.contains("`Monitor::violations`"), "{remedy}");
 }
 
 #[test]

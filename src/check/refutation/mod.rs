@@ -121,6 +121,36 @@ pub(super) fn explain_impossible_result(
     Some((text + &cause.map_or(String::new(), name), cause))
 }
 
+impl CheckInput {
+    /// Names the way in which a result is impossible. `returned` is the history event with the result.
+    pub(crate) fn classify_impossible_result(&self, returned: usize) -> &'static str {
+        use RefutationReason::{Contradicts, Missing, NoSource, NotEmpty, OutOfRange, Overwritten, Taken};
+
+        let is_impossible = |operation: &HistoryOperation| operation.returned == Some(returned);
+        let refuted =
+            self.operations.iter().find(|operation| is_impossible(operation)).and_then(|impossible| {
+                let object = self.model.key_of_operation(impossible);
+                let partition = self.partitions.iter().find(|partition| partition.key.as_ref() == object)?;
+                let (index, reason) = find_impossible_result(self, partition)?;
+                is_impossible(&self.operations[index as usize]).then_some((impossible, reason))
+            });
+
+        match refuted {
+            None => "no-legal-order",
+            Some((read, NoSource(value))) if find_failed_write(self, read, &value).is_some() => {
+                "failed-write"
+            }
+            Some((_, NoSource(_))) => "unwritten-value",
+            Some((_, Overwritten(..))) => "overwritten-value",
+            Some((_, Taken(..))) => "taken-value",
+            Some((_, Missing(..))) => "missing-element",
+            Some((_, NotEmpty)) => "not-empty",
+            Some((_, OutOfRange(..))) => "sum-out-of-range",
+            Some((_, Contradicts(_))) => "contradicting-results",
+        }
+    }
+}
+
 fn find_failed_write(case: &CheckInput, impossible: &HistoryOperation, value: &Value) -> Option<u32> {
     let object = case.model.key_of_operation(impossible);
     let is_source = |operation: &HistoryOperation| {

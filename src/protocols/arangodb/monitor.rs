@@ -15,7 +15,7 @@ use super::storage::{LogPosition, Revision};
 use super::store::{AgencyState, Current, Entry, Health, Mode, Plan, Transaction};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
-use crate::monitor::{Monitor, Violations};
+use crate::monitor::{Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations};
 
 /// `clock` is the time on the clock of the reporting node.
 #[derive(Clone, Debug)]
@@ -128,6 +128,7 @@ pub(super) struct ClusterMonitor {
     config: Config,
     hosts: Hosts,
     violations: Violations,
+    earlier: Observations<Event>,
     state: Arc<AgencyState>,
     /// The transaction of each revision.
     transactions: BTreeMap<u64, Arc<Transaction>>,
@@ -172,6 +173,8 @@ struct ServerHistory {
 
 impl Monitor<Event> for ClusterMonitor {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &Event) {
+        self.earlier.record(node, event);
+
         let server = ServerId(node.0);
         self.record(server, event);
         match *event {
@@ -197,6 +200,14 @@ impl Monitor<Event> for ClusterMonitor {
 
     fn violations(&self) -> &Violations {
         &self.violations
+    }
+
+    fn summarize(&self, event: &Event) -> ObservationSummary {
+        let summary = ObservationSummary::new(event);
+        match *event {
+            Event::Stored { key, .. } | Event::Acknowledged { key, .. } => summary.with_key(i64::from(key)),
+            _ => summary,
+        }
     }
 
     /// The first leaders of all shards count as one term.
@@ -232,6 +243,7 @@ impl ClusterMonitor {
             config: *config,
             hosts,
             violations: Violations::only(&checks),
+            earlier: Observations::default(),
             transactions: BTreeMap::new(),
             commands: 0,
             state: Arc::new(AgencyState::new(config)),
@@ -281,8 +293,29 @@ impl ClusterMonitor {
         replicas.iter().any(|server| self.hosts.measure_overlap(server, replicas)[0] > 0)
     }
 
-    fn report(&mut self, at: SimTime, check: CheckSpec, detail: String) {
-        self.violations.record_if_violated(at, check, Err(detail));
+    fn report(&mut self, at: SimTime, check: CheckSpec, evidence: Evidence) {
+        self.violations.record(at, check, Err(evidence));
+    }
+
+    fn find_last_report(&self, node: NodeId, selects: impl Fn(&Event) -> bool) -> Option<ObservationId> {
+        self.earlier.find_last(|other, event| other == node && selects(event))
+    }
+
+    /// Finds the latest transaction that wrote an entry that `selects` accepts.
+    fn find_update(&self, selects: impl Fn(&Entry) -> bool) -> Option<ObservationId> {
+        self.earlier.find_last(|_, event| {
+            matches!(event, Event::Transacted { transaction, .. } if transaction.updates.iter().any(&selects))
+        })
+    }
+
+    fn find_update_of_current(&self, shard: ShardId) -> Option<ObservationId> {
+        self.find_update(|entry| matches!(*entry, Entry::Current(own, _) if own == shard))
+    }
+
+    fn find_update_of_plan(&self, shard: ShardId, version: u64) -> Option<ObservationId> {
+        self.find_update(
+            |entry| matches!(*entry, Entry::Plan(own, plan) if own == shard && plan.version == version),
+        )
     }
 
     fn record(&mut self, server: ServerId, event: &Event) {
@@ -339,42 +372,61 @@ impl ClusterMonitor {
 
     fn check_against_own_history(&mut self, at: SimTime, server: ServerId, event: &Event) {
         let (own, node) = (&self.servers[server.index()], server.node());
-        let (check, detail) = match *event {
-            Event::ServedRead { shard, term } if own.learned_terms.get(&shard) > Some(&term) => (
-                DEPOSED_READS,
-                format!("{node} serves a read of shard {shard}, but knows that term {term} has ended"),
-            ),
+        let (check, evidence) = match *event {
+            Event::ServedRead { shard, term } if own.learned_terms.get(&shard) > Some(&term) => {
+                let message =
+                    format!("{node} serves a read of shard {shard}, but knows that term {term} has ended");
+                let learned = self.find_last_report(
+                    node,
+                    |event| matches!(*event, Event::LearnedTerm { shard: own, .. } if own == shard),
+                );
+                (DEPOSED_READS, Evidence::new("deposed-read", message).with_clash(learned))
+            }
             Event::Judged { server, health: Health::Good } if !own.heartbeats.contains(&server) => {
-                (HEALTH, format!("{node} declares {} GOOD without a heartbeat from it", server.node()))
+                let message = format!("{node} declares {} GOOD without a heartbeat from it", server.node());
+                let elected = self.find_last_report(node, |event| matches!(event, Event::Supervises { .. }));
+                (
+                    HEALTH,
+                    Evidence::new("no-heartbeat", message).with_nodes([server.node()]).with_clash(elected),
+                )
             }
             Event::Refused { shard, following_term, .. }
                 if own.following_terms.get(&shard) == Some(&following_term) =>
             {
-                (
-                    KEEPS_FOLLOWERS,
-                    format!("{node} refuses a write of shard {shard} from the leader that it follows"),
-                )
+                let message =
+                    format!("{node} refuses a write of shard {shard} from the leader that it follows");
+                let evidence = Evidence::new("refused-own-leader", message);
+                (KEEPS_FOLLOWERS, evidence.with_clash(self.find_follower_state(node, shard)))
             }
             Event::Refused { shard, is_listed: true, .. } if !own.following_terms.contains_key(&shard) => {
                 let why = "it knows that Current lists it, but it has not started to resynchronise";
-                (KEEPS_FOLLOWERS, format!("{node} refuses a write of shard {shard}: {why}"))
+                let evidence =
+                    Evidence::new("no-resync", format!("{node} refuses a write of shard {shard}: {why}"));
+                (KEEPS_FOLLOWERS, evidence.with_clash(self.find_follower_state(node, shard)))
             }
             Event::CaughtUp { server, position, digest }
                 if self.servers[server.index()]
                     .logged
                     .is_some_and(|logged| logged.0 == position && logged.1 != digest) =>
             {
-                let (index, primary) = (position.index, server.node());
+                let primary = server.node();
+                let differs = format!("{node} has other documents than its primary {primary}");
+                let message = format!("at index {} of the log, {differs}", position.index);
+                let logged = self.find_last_report(primary, |event| matches!(event, Event::Logged { .. }));
                 (
                     SECONDARY,
-                    format!(
-                        "at index {index} of the log, {node} has other documents than its primary {primary}"
-                    ),
+                    Evidence::new("documents-differ", message).with_nodes([primary]).with_clash(logged),
                 )
             }
             _ => return,
         };
-        self.report(at, check, detail);
+        self.report(at, check, evidence.with_nodes([node]));
+    }
+
+    fn find_follower_state(&self, node: NodeId, shard: ShardId) -> Option<ObservationId> {
+        self.find_last_report(node, |event| {
+            matches!(*event, Event::Follows { shard: own, .. } | Event::Loaded { shard: own, .. } if own == shard)
+        })
     }
 
     fn check_writer(
@@ -388,20 +440,25 @@ impl ClusterMonitor {
         if let Some(writer) =
             self.shards[shard].writers.get(&version).filter(|writer| **writer != Some(server))
         {
-            let planned =
-                writer.map_or("orders it to resign".to_owned(), |other| format!("names {}", other.node()));
+            let (kind, planned) = match writer {
+                Some(other) => ("not-the-leader", format!("names {}", other.node())),
+                None => ("resigned-leader", "orders it to resign".to_owned()),
+            };
             let detail = format!(
                 "{node} accepts a write of shard {shard}, but version {version} of the Plan {planned}"
             );
-            self.report(at, ONE_LEADER, detail);
+            let evidence = Evidence::new(kind, detail)
+                .with_nodes([node])
+                .with_nodes(writer.map(ServerId::node))
+                .with_clash(self.find_update_of_plan(shard, version));
+            self.report(at, ONE_LEADER, evidence);
         }
         let silence = self.servers[server.index()].agency_contact.map(|contact| clock.since(contact));
         if let Some(silence) = silence.filter(|silence| *silence > self.config.isolation_limit) {
-            self.report(
-                at,
-                ISOLATION,
-                format!("{node} accepts a write after {silence} without contact to the Agency"),
-            );
+            let message = format!("{node} accepts a write after {silence} without contact to the Agency");
+            let contact = self.find_last_report(node, |event| matches!(event, Event::ReachedAgency { .. }));
+            let evidence = Evidence::new("isolated-write", message).with_nodes([node]).with_clash(contact);
+            self.report(at, ISOLATION, evidence);
         }
     }
 
@@ -413,13 +470,22 @@ impl ClusterMonitor {
             let mut acknowledged = history.acknowledged.range(keys.clone());
             acknowledged
                 .find(|(key, revision)| stored(*key) < Some(revision))
-                .map(|(key, _)| (server.node(), *key))
+                .map(|(key, revision)| (server.node(), *key, *revision))
         });
-        if let Some((node, key)) = missing {
+        if let Some((node, key, revision)) = missing {
             let detail = format!(
                 "Current lists {node} for shard {shard}, but {node} lacks an acknowledged write of key {key}"
             );
-            self.report(at, IN_SYNC, detail);
+            let acknowledged = self.earlier.find_last(|_, event| {
+                matches!(*event, Event::Acknowledged { shard: s, key: k, revision: r } if (s, k, r) == (shard, key, revision))
+            });
+            // If the current observation is the acknowledgement, it contradicts Current.
+            let clash = acknowledged.or_else(|| self.find_update_of_current(shard));
+            self.report(
+                at,
+                IN_SYNC,
+                Evidence::new("missing-write", detail).with_nodes([node]).with_clash(clash),
+            );
         }
     }
 
@@ -441,7 +507,12 @@ impl ClusterMonitor {
             let detail = format!(
                 "{node} applies a transaction at revision {revision} that differs from an earlier one"
             );
-            self.report(at, AGREEMENT, detail);
+            let other = self.earlier.find_last(
+                |_, event| matches!(event, Event::Transacted { state, .. } if state.revision == revision),
+            );
+            let evidence =
+                Evidence::new("different-transactions", detail).with_nodes([node]).with_clash(other);
+            self.report(at, AGREEMENT, evidence);
         }
     }
 
@@ -497,16 +568,22 @@ impl ClusterMonitor {
         let candidates = before.currents[shard].candidates;
         let is_eligible =
             candidates.is_empty() || candidates.contains(new.leader) || self.config.secondaries > 0;
-        let problem = if new.version != old.version + 1 {
-            format!("version {} replaces version {}", new.version, old.version)
+        let (kind, problem) = if new.version != old.version + 1 {
+            ("outdated-plan", format!("version {} replaces version {}", new.version, old.version))
         } else if has_new_leader && !is_eligible {
-            format!("the new leader {} is no failover candidate", new.leader.node())
+            (
+                "leader-not-a-candidate",
+                format!("the new leader {} is no failover candidate", new.leader.node()),
+            )
         } else if let Some(job) = old.job.filter(|job| !removed.without(job.from).is_empty()) {
-            format!("a move away from {} removes another server", job.from.node())
+            ("wrong-server-removed", format!("a move away from {} removes another server", job.from.node()))
         } else {
             return;
         };
-        self.report(at, PRECONDITIONS, format!("in the Plan of shard {shard}, {problem}"));
+        let evidence = Evidence::new(kind, format!("in the Plan of shard {shard}, {problem}"))
+            .with_nodes([old.leader, new.leader].into_iter().chain(removed.iter()).map(ServerId::node))
+            .with_clash(self.find_update_of_plan(shard, old.version));
+        self.report(at, PRECONDITIONS, evidence);
     }
 
     fn on_new_current(&mut self, at: SimTime, shard: ShardId, old: Current, new: Current) {
@@ -522,7 +599,10 @@ impl ClusterMonitor {
                 let detail = format!(
                     "Current of shard {shard} no longer lists {node}, but the leader has not dropped {node}"
                 );
-                self.report(at, KEEPS_FOLLOWERS, detail);
+                let listed = self.find_update_of_current(shard);
+                let evidence =
+                    Evidence::new("removed-without-drop", detail).with_nodes([node]).with_clash(listed);
+                self.report(at, KEEPS_FOLLOWERS, evidence);
             }
         }
         self.check_candidates(at, shard, 0..=u32::MAX);

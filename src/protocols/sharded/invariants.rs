@@ -10,8 +10,8 @@ use super::shard_map::{MapVersion, MoveId, MovePhase, Shard};
 use super::store::{RangeState, StoreEvent};
 use super::{GroupId, KeyRange, Layout};
 use crate::base::keys::CheckSpec;
-use crate::base::{SimDuration, SimTime};
-use crate::monitor::Violations;
+use crate::base::{NodeId, SimDuration, SimTime};
+use crate::monitor::{Evidence, ObservationId, Observations, Violations};
 
 pub(super) const SINGLE_OWNER: CheckSpec = CheckSpec {
     name: "single-owner",
@@ -42,6 +42,19 @@ pub(super) struct ShardInvariants {
     progress: BTreeMap<MoveId, SimTime>,
     /// The times of the rollbacks of each shard that still has a destination, by the first key of the shard.
     rollbacks: BTreeMap<u32, Vec<SimTime>>,
+    /// The servers of each group.
+    servers: Vec<Vec<NodeId>>,
+    pub(super) earlier: Observations<Report>,
+}
+
+/// The part of an observation by which an invariant finds it again.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Report {
+    Hosted(GroupId),
+    Stepped(GroupId),
+    Wrote { key: u32, revision: u64 },
+    MapChanged,
+    Queued(usize),
 }
 
 /// Without faults, slow messages can cause a rollback, but not this many in a row.
@@ -53,7 +66,18 @@ impl ShardInvariants {
         layout.shards.iter().for_each(|(range, group)| groups[group.0 as usize].1.push(*range));
         let owners = layout.shards.iter().map(|(range, group)| (range.start, (range.end, *group))).collect();
         let (keys, rows, progress) = (layout.count_keys(), BTreeMap::new(), BTreeMap::new());
-        ShardInvariants { keys, groups, owners, rows, map, progress, rollbacks: BTreeMap::new() }
+        let servers = layout.list_data_groups().map(|group| layout.servers_of(group).to_vec()).collect();
+        ShardInvariants {
+            keys,
+            groups,
+            owners,
+            rows,
+            map,
+            progress,
+            rollbacks: BTreeMap::new(),
+            servers,
+            earlier: Observations::default(),
+        }
     }
 
     pub(super) fn on_store_event(
@@ -71,24 +95,26 @@ impl ShardInvariants {
         *latest = position;
         match *event {
             StoreEvent::Wrote { key, revision, digest, .. } => {
-                let other = self.find_owner(key).map(|(_, owner)| owner).filter(|owner| *owner != group);
-                let describe = |owner| Err(format!("{group:?} wrote key {key}, which {owner:?} serves"));
-                found.record_if_violated(at, SINGLE_OWNER, other.map_or(Ok(()), describe));
+                if let Some((_, owner)) = self.find_owner(key).filter(|(_, owner)| *owner != group) {
+                    let message = format!("{group:?} wrote key {key}, which {owner:?} serves");
+                    let evidence = Evidence::new("foreign-write", message)
+                        .with_nodes(self.list_servers(&[group, owner]))
+                        .with_clash(self.find_last_step(&[owner]));
+                    found.record(at, SINGLE_OWNER, Err(evidence));
+                }
                 self.rows.insert(key, (revision, digest, group));
             }
             StoreEvent::Stepped { id, range, state, ref served, ref rows, .. } => {
                 self.progress.entry(id).and_modify(|latest| *latest = at);
-                found.record_if_violated(at, SINGLE_OWNER, self.replace_served_ranges(group, served));
+                found.record(at, SINGLE_OWNER, self.replace_served_ranges(group, served));
                 if state == RangeState::Serving {
-                    found.record_if_violated(at, COMPLETE_HANDOVER, self.check_rows(group, range, rows));
+                    found.record(at, COMPLETE_HANDOVER, self.check_rows(group, range, rows));
                 }
                 let shards = &self.map.shards
                     [self.map.find_position(range.start)..=self.map.find_position(range.end - 1)];
-                found.record_if_violated(
-                    at,
-                    MAP_CONSISTENCY,
-                    shards.iter().try_for_each(|one| self.check_shard(one)),
-                );
+                let result =
+                    shards.iter().try_for_each(|one| self.check_shard(one, |_| self.find_last_map()));
+                found.record(at, MAP_CONSISTENCY, result);
             }
         }
     }
@@ -99,9 +125,9 @@ impl ShardInvariants {
         }
         let previous = std::mem::replace(&mut self.map, map.clone());
         let is_changed = |shard: &&Shard| previous.find_shard(shard.range.start) != *shard;
-        let check_changed =
-            || map.shards.iter().filter(is_changed).try_for_each(|shard| self.check_shard(shard));
-        found.record_if_violated(at, MAP_CONSISTENCY, self.check_coverage().and_then(|()| check_changed()));
+        let check_shard = |shard| self.check_shard(shard, |groups| self.find_last_step(groups));
+        let check_changed = || map.shards.iter().filter(is_changed).try_for_each(check_shard);
+        found.record(at, MAP_CONSISTENCY, self.check_coverage().and_then(|()| check_changed()));
         let find_progress = |shard: &Shard| {
             let id = shard.moving?.id;
             Some((id, self.progress.get(&id).copied().filter(|_| !is_changed(&shard)).unwrap_or(at)))
@@ -147,7 +173,7 @@ impl ShardInvariants {
         self.owners.range(..=key).next_back().map(|(_, owner)| *owner).filter(|(end, _)| key < *end)
     }
 
-    fn replace_served_ranges(&mut self, group: GroupId, served: &[KeyRange]) -> Result<(), String> {
+    fn replace_served_ranges(&mut self, group: GroupId, served: &[KeyRange]) -> Result<(), Evidence> {
         for range in std::mem::replace(&mut self.groups[group.0 as usize].1, served.to_vec()) {
             self.owners.remove(&range.start);
         }
@@ -156,7 +182,10 @@ impl ShardInvariants {
                 && *end > range.start
             {
                 let both = KeyRange { start: range.start.max(*start), end: range.end.min(*end) };
-                return Err(format!("{group:?} and {other:?} both serve the keys {both:?}"));
+                let message = format!("{group:?} and {other:?} both serve the keys {both:?}");
+                return Err(Evidence::new("two-owners", message)
+                    .with_nodes(self.list_servers(&[group, *other]))
+                    .with_clash(self.find_last_step(&[*other])));
             }
             self.owners.insert(range.start, (range.end, group));
         }
@@ -164,42 +193,72 @@ impl ShardInvariants {
     }
 
     /// A row can be newer than the latest known write, because a crash can lose the report of a write.
-    fn check_rows(&self, group: GroupId, range: KeyRange, rows: &[(u32, u64, u64)]) -> Result<(), String> {
+    fn check_rows(&self, group: GroupId, range: KeyRange, rows: &[(u32, u64, u64)]) -> Result<(), Evidence> {
         self.rows.range(range.keys()).try_for_each(|(key, &(revision, digest, writer))| {
             let row = rows.binary_search_by_key(key, |(key, ..)| *key).map(|at| rows[at]);
             let (_, own_revision, own_digest) = row.unwrap_or((*key, 0, 0));
-            let start = format!("{group:?} starts to serve key {key} with revision {own_revision}");
-            if own_revision < revision {
-                Err(format!("{start}, but {writer:?} has committed revision {revision}"))
+            let (kind, problem) = if own_revision < revision {
+                ("missing-write", format!("{writer:?} has committed revision {revision}"))
             } else if own_revision == revision && own_digest != digest {
-                Err(format!("{start}, but the value or the client sessions differ from those in {writer:?}"))
+                ("rows-differ", format!("the value or the client sessions differ from those in {writer:?}"))
             } else {
-                Ok(())
-            }
+                return Ok(());
+            };
+
+            let start = format!("{group:?} starts to serve key {key} with revision {own_revision}");
+            let write = Report::Wrote { key: *key, revision };
+            Err(Evidence::new(kind, format!("{start}, but {problem}"))
+                .with_nodes(self.list_servers(&[group, writer]))
+                .with_clash(self.earlier.find_first(|_, report| *report == write)))
         })
     }
 
-    fn check_coverage(&self) -> Result<(), String> {
+    fn check_coverage(&self) -> Result<(), Evidence> {
         let ends = [0].into_iter().chain(self.map.shards.iter().map(|shard| shard.range.end));
         let starts = self.map.shards.iter().map(|shard| shard.range.start).chain([self.keys]);
-        let describe =
-            |(end, start)| Err(format!("a shard ends before key {end}, but the next starts at key {start}"));
-        ends.zip(starts).find(|(end, start)| end != start).map_or(Ok(()), describe)
+        let Some((end, start)) = ends.zip(starts).find(|(end, start)| end != start) else { return Ok(()) };
+
+        let message = format!("a shard ends before key {end}, but the next starts at key {start}");
+        Err(Evidence::new("gap-or-overlap", message).with_clash(self.find_last_map()))
     }
 
-    fn check_shard(&self, Shard { range, group, moving, .. }: &Shard) -> Result<(), String> {
+    /// `find_clash` receives the groups that disagree with the map.
+    fn check_shard(
+        &self,
+        Shard { range, group, moving, .. }: &Shard,
+        find_clash: impl Fn(&[GroupId]) -> Option<ObservationId>,
+    ) -> Result<(), Evidence> {
         let mut key = range.start;
         while key < range.end && moving.is_none() {
-            match self.find_owner(key) {
-                Some((end, owner)) if owner == *group => key = end,
-                other => {
-                    let owner = other.map_or("no group".to_owned(), |(_, owner)| format!("{owner:?}"));
-                    return Err(format!(
-                        "the map assigns the keys {range:?} to {group:?}, but {owner} serves key {key}"
-                    ));
+            let (kind, server, groups) = match self.find_owner(key) {
+                Some((end, owner)) if owner == *group => {
+                    key = end;
+                    continue;
                 }
-            }
+                Some((_, owner)) => ("other-owner", format!("{owner:?}"), vec![*group, owner]),
+                None => ("no-owner", "no group".to_owned(), vec![*group]),
+            };
+
+            let message =
+                format!("the map assigns the keys {range:?} to {group:?}, but {server} serves key {key}");
+            let evidence = Evidence::new(kind, message).with_nodes(self.list_servers(&groups));
+            return Err(evidence.with_clash(find_clash(&groups)));
         }
         Ok(())
+    }
+
+    fn list_servers(&self, groups: &[GroupId]) -> Vec<NodeId> {
+        groups.iter().filter_map(|group| self.servers.get(group.0 as usize)).flatten().copied().collect()
+    }
+
+    /// Finds the latest report of the ranges that one of `groups` serves.
+    fn find_last_step(&self, groups: &[GroupId]) -> Option<ObservationId> {
+        self.earlier.find_last(|_, report| {
+            matches!(report, Report::Stepped(group) | Report::Hosted(group) if groups.contains(group))
+        })
+    }
+
+    fn find_last_map(&self) -> Option<ObservationId> {
+        self.earlier.find_last(|_, report| *report == Report::MapChanged)
     }
 }

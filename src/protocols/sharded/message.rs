@@ -7,8 +7,8 @@ use super::admin::Admin;
 use super::shard_map::{MapVersion, MoveId};
 use super::store::{SessionOperation, StoreAnswer, StoreCommand, StoreEvent};
 use super::{GroupId, ReplicaId};
-use crate::base::{ClientId, NodeId};
-use crate::process::{Either, Payload, RequestId, rename_nodes_in_text};
+use crate::base::{ClientId, GroupNames, NodeId, name_nodes_of_group};
+use crate::process::{Either, Payload, RequestId};
 use crate::workload::Reply;
 
 /// The kinds of message that the protocols of the groups do not have.
@@ -205,14 +205,14 @@ impl Payload for Response {
 
 /// Inside a group, node 1 is member 1 of the group. The text calls it `r1`, because `n1` is another node.
 fn format_for_group(value: &dyn Debug) -> String {
-    let text = format!("{value:?}");
+    let text = name_nodes_of_group(GroupNames::Members, || format!("{value:?}"));
     let mut inner = text.as_str();
     while let Some(rest) =
         ["First(", "Second("].iter().find_map(|one| inner.strip_prefix(one)?.strip_suffix(')'))
     {
         inner = rest;
     }
-    rename_nodes_in_text(inner, &|member| format!("r{member}"))
+    inner.to_owned()
 }
 
 impl<T: Debug> Debug for Message<T> {

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use super::invariants::{COMPLETE_HANDOVER, MAP_CONSISTENCY, SINGLE_OWNER, ShardInvariants};
+use super::invariants::{COMPLETE_HANDOVER, MAP_CONSISTENCY, Report, SINGLE_OWNER, ShardInvariants};
 use super::message::Observation;
 use super::node::NodeConfig;
+use super::store::StoreEvent;
 use super::{Config, GroupId, GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
 use crate::base::keys::CheckSpec;
-use crate::base::{NodeId, SimTime};
-use crate::monitor::{Monitor, ProtocolEvents, Violations};
+use crate::base::{GroupNames, NodeId, SimTime, name_nodes_of_group};
+use crate::monitor::{Evidence, Monitor, ObservationSummary, ProtocolEvents, Violations};
 use crate::placement::Server;
-use crate::process::{Either, rename_nodes_in_text};
+use crate::process::Either;
 
 const ZONE_SPREAD: CheckSpec = CheckSpec {
     name: "zone-spread",
@@ -33,6 +34,9 @@ pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<Sh
     layout: Arc<Layout>,
     map: M::Monitor,
     groups: Vec<G::Monitor>,
+    /// The violations of a group name its servers instead of its members.
+    map_names: GroupNames,
+    group_names: Vec<GroupNames>,
     shards: ShardInvariants,
     /// The true locations of all servers, in the order of their ids.
     servers: Vec<Server>,
@@ -55,7 +59,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
         let checks: Vec<CheckSpec> = own.iter().chain(all_checks.iter().filter(is_used)).copied().collect();
         let (shards, hosts) =
             (ShardInvariants::new(&layout, initial_map), vec![Vec::new(); groups.len() + 1]);
+        let name_servers = |group| GroupNames::Servers(layout.servers_of(group).into());
         ShardedMonitor {
+            map_names: name_servers(GroupId::MAP),
+            group_names: layout.list_data_groups().map(name_servers).collect(),
             config,
             layout,
             map,
@@ -64,11 +71,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             servers,
             hosts,
             ignored_commands: 0,
-            violations: Violations::new(&checks),
+            violations: Violations::only(&checks),
         }
     }
 
-    fn check_zones(&mut self, group: GroupId, node: NodeId) -> Result<(), String> {
+    fn check_zones(&mut self, group: GroupId, node: NodeId) -> Result<(), Evidence> {
         let hosts = &mut self.hosts[self.layout.find_position(group)];
         hosts.push(self.servers[(node.0 - self.layout.front_ends) as usize]);
         if hosts.len() < self.layout.servers_of(group).len() {
@@ -87,22 +94,37 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             {
                 let [one, other, unused] = [one, other, unused].map(|server| NodeId(server.id));
                 let shared = format!("{other} and {one} host {group:?} in one {level}");
-                return Err(format!("{shared}, but the {level} of {unused} has no replica"));
+                let message = format!("{shared}, but the {level} of {unused} has no replica");
+                let find_report = |server| {
+                    self.shards
+                        .earlier
+                        .find_first(|host, report| host == server && *report == Report::Hosted(group))
+                };
+                return Err(Evidence::new(level, message)
+                    .with_nodes([other, one, unused])
+                    .with_clash(find_report(other))
+                    .with_clash(find_report(one)));
             }
         }
         Ok(())
     }
+
+    fn check_queue(&self, node: NodeId, requests: usize) -> Result<(), Evidence> {
+        let Some(max) = self.config.max_queue.filter(|max| requests > *max as usize) else { return Ok(()) };
+
+        let message = format!("{node} has {requests} requests in its queue, and `max_queue` is {max}");
+        // The server was idle before this request.
+        let first =
+            self.shards.earlier.find_last(|server, report| server == node && *report == Report::Queued(1));
+        Err(Evidence::new("queue-too-long", message).with_nodes([node]).with_clash(first))
+    }
 }
 
-/// The text of a violation names the group, and the servers instead of the members.
+#[inline]
 fn copy_violations<O>(monitor: &impl Monitor<O>, group: GroupId, layout: &Layout, all: &mut Violations) {
-    if !monitor.is_violated() {
-        return;
-    }
-    for violation in monitor.names().iter().filter_map(|name| monitor.violation(name)) {
-        let name_server = |member| layout.find_server(ReplicaId { group, member }).to_string();
-        let detail = format!("in {group:?}, {}", rename_nodes_in_text(&violation.detail, &name_server));
-        all.record_if_violated(violation.at, CheckSpec { name: violation.invariant, doc: "" }, Err(detail));
+    if monitor.is_violated() {
+        let find_server = |member: NodeId| layout.find_server(ReplicaId { group, member: member.0 });
+        all.copy_from(monitor, &format!("in {group:?}, "), find_server);
     }
 }
 
@@ -112,29 +134,38 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
     fn observe(&mut self, at: SimTime, node: NodeId, event: &Observation<M::Observation, G::Observation>) {
         match event {
             Observation::Replica(id, Either::First(event)) => {
-                self.map.observe(at, NodeId(id.member), event);
+                name_nodes_of_group(self.map_names.clone(), || {
+                    self.map.observe(at, NodeId(id.member), event)
+                });
                 copy_violations(&self.map, id.group, &self.layout, &mut self.violations);
             }
             Observation::Replica(id, Either::Second(event)) => {
                 let monitor = &mut self.groups[id.group.0 as usize];
-                monitor.observe(at, NodeId(id.member), event);
+                let names = self.group_names[id.group.0 as usize].clone();
+                name_nodes_of_group(names, || monitor.observe(at, NodeId(id.member), event));
                 copy_violations(monitor, id.group, &self.layout, &mut self.violations);
             }
             Observation::Store(group, event) => {
+                let report = match *event {
+                    StoreEvent::Wrote { key, revision, .. } => Report::Wrote { key, revision },
+                    StoreEvent::Stepped { .. } => Report::Stepped(*group),
+                };
+                self.shards.earlier.record(node, &report);
                 self.shards.on_store_event(at, *group, event, &mut self.violations);
             }
-            Observation::Map(map) => self.shards.on_map(at, map, &mut self.violations),
+            Observation::Map(map) => {
+                self.shards.earlier.record(node, &Report::MapChanged);
+                self.shards.on_map(at, map, &mut self.violations);
+            }
             Observation::Hosts(group) => {
+                self.shards.earlier.record(node, &Report::Hosted(*group));
                 let result = self.check_zones(*group, node);
-                self.violations.record_if_violated(at, ZONE_SPREAD, result);
+                self.violations.record(at, ZONE_SPREAD, result);
             }
             Observation::Ignored(_) => self.ignored_commands += 1,
             Observation::Queued(requests) => {
-                if let Some(max) = self.config.max_queue.filter(|max| *requests > *max as usize) {
-                    let detail =
-                        format!("{node} has {requests} requests in its queue, and `max_queue` is {max}");
-                    self.violations.record_if_violated(at, QUEUE_LIMIT, Err(detail));
-                }
+                self.shards.earlier.record(node, &Report::Queued(*requests));
+                self.violations.record(at, QUEUE_LIMIT, self.check_queue(node, *requests));
             }
         }
     }
@@ -154,6 +185,19 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
 
     fn violations(&self) -> &Violations {
         &self.violations
+    }
+
+    fn summarize(&self, event: &Observation<M::Observation, G::Observation>) -> ObservationSummary {
+        match event {
+            Observation::Replica(_, Either::First(event)) => self.map.summarize(event).in_group(),
+            Observation::Replica(id, Either::Second(event)) => {
+                self.groups[id.group.0 as usize].summarize(event).in_group()
+            }
+            Observation::Store(_, event @ StoreEvent::Wrote { key, .. }) => {
+                ObservationSummary::new(event).with_key(i64::from(*key))
+            }
+            _ => ObservationSummary::new(event),
+        }
     }
 
     fn convergence(&self, since: SimTime, _: &[NodeId]) -> Option<Result<(), String>> {

@@ -190,7 +190,7 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
     let end = |time: SimTime| (time <= period.end).then_some(time.as_ns());
     let roles = roles.iter().filter(|role| role.period.end >= period.start).map(|role| {
         let (start, end) = (role.period.start.as_ns(), end(role.period.end));
-        json!({"lane": role.lane, "start": start, "end": end, "role": role.role, "term": role.term})
+        json!({"lane": role.lane, "start": start, "end": end, "role": role.name_role(), "term": role.term})
     });
     let faults = faults.iter().map(|fault| {
         let (start, end) = (fault.period.start.as_ns(), end(fault.period.end));

@@ -9,8 +9,9 @@ use super::super::exchange::REGIME_STEP;
 use super::super::layout::PartitionId;
 use super::super::record::Record;
 use super::super::rollback::Rollbacks;
-use super::Check;
+use super::{Check, Event, find_stored_record};
 use crate::base::{HashTable, NodeId, SimTime};
+use crate::monitor::{Evidence, ObservationId, Observations};
 
 pub(super) struct Commits {
     /// The key contains the partition, its number of revivals, and the regime. Lost disks can reset regimes.
@@ -63,28 +64,51 @@ impl Commits {
         }
     }
 
-    pub(super) fn check_master(&mut self, node: NodeId, partition: PartitionId, regime: u32) -> Check {
+    pub(super) fn check_master(
+        &mut self,
+        node: NodeId,
+        partition: PartitionId,
+        regime: u32,
+        earlier: &Observations<Event>,
+    ) -> Check {
         let revivals = self.revivals.get(&partition).copied().unwrap_or(0);
-        match *self.masters.get_or_insert_with((partition, revivals, regime), || node) {
-            first if first == node => Ok(()),
-            first => Err(format!(
-                "{first} and {node} are both masters of partition {partition:?} in regime {regime}"
-            )),
+        let first = *self.masters.get_or_insert_with((partition, revivals, regime), || node);
+        if first == node {
+            return Ok(());
         }
+
+        let message =
+            format!("{first} and {node} are both masters of partition {partition:?} in regime {regime}");
+        let other = earlier.find_first(|master, event| {
+            master == first
+                && matches!(*event, Event::Master { partition: p, regime: r } if (p, r) == (partition, regime))
+        });
+        Err(Evidence::new("two-masters", message).with_nodes([first, node]).with_clash(other))
     }
 
     /// The acknowledgements of an old regime can arrive after a commit of a later regime.
-    pub(super) fn check_commit(&mut self, key: u32, commit: Commit) -> Check {
+    pub(super) fn check_commit(
+        &mut self,
+        node: NodeId,
+        key: u32,
+        commit: Commit,
+        earlier: &Observations<Event>,
+    ) -> Check {
         let latest = self.committed.entry((PartitionId::of_key(key), key)).or_insert(commit);
         let known = *latest;
-        let (earlier, later) = if commit.order() > known.order() { (known, commit) } else { (commit, known) };
-        *latest = later;
-        if later.generation > earlier.generation
-            || (later.generation, later.value) == (earlier.generation, earlier.value)
+        let (older, newer) = if commit.order() > known.order() { (known, commit) } else { (commit, known) };
+        *latest = newer;
+        if newer.generation > older.generation
+            || (newer.generation, newer.value) == (older.generation, older.value)
         {
             return Ok(());
         }
-        Err(format!("{} conflicts with the committed {} of key {key}", commit.describe(), known.describe()))
+
+        let message =
+            format!("{} conflicts with the committed {} of key {key}", commit.describe(), known.describe());
+        Err(Evidence::new("conflicting-commit", message)
+            .with_nodes([node])
+            .with_clash(known.find_report(key, earlier)))
     }
 
     pub(super) fn check_full_replica(
@@ -93,21 +117,30 @@ impl Commits {
         partition: PartitionId,
         regime: u32,
         records: &[(u32, Record)],
+        earlier: &Observations<Event>,
     ) -> Check {
         for (&(_, key), commit) in self.committed.range((partition, 0)..=(partition, u32::MAX)) {
             let stored = records.binary_search_by_key(&key, |(key, _)| *key).ok().map(|at| records[at].1);
             let has_commit = stored.is_some_and(|one| (one.regime, one.generation) >= commit.order());
             if !has_commit && commit.regime < regime + REGIME_STEP {
-                return Err(format!(
+                let message = format!(
                     "{node} is a full replica without the committed {} of key {key}",
                     commit.describe()
-                ));
+                );
+                let evidence = Evidence::new("missing-commit", message).with_nodes([node]);
+                return Err(evidence.with_clash(commit.find_report(key, earlier)));
             }
         }
         Ok(())
     }
 
-    pub(super) fn check_read(&mut self, node: NodeId, key: u32, record: Option<Record>) -> Check {
+    pub(super) fn check_read(
+        &mut self,
+        node: NodeId,
+        key: u32,
+        record: Option<Record>,
+        earlier: &Observations<Event>,
+    ) -> Check {
         let commit = self.committed.get(&(PartitionId::of_key(key), key)).map(|commit| commit.order());
         let read = record.map(|record| (record.regime, record.generation));
         if let Some(revived) = self.revived.get_mut(&key).filter(|_| read >= commit) {
@@ -125,13 +158,25 @@ impl Commits {
             return Ok(());
         };
         let version = Commit { regime, generation, value, at: SimTime::ZERO };
-        Err(format!("{node} reads the uncommitted {} of key {key}", version.describe()))
+        let message = format!("{node} reads the uncommitted {} of key {key}", version.describe());
+        Err(Evidence::new("uncommitted-read", message)
+            .with_nodes([node])
+            .with_clash(find_stored_record(earlier, node, key)))
     }
 }
 
 impl Commit {
     fn order(self) -> (u32, u32) {
         (self.regime, self.generation)
+    }
+
+    fn find_report(self, key: u32, earlier: &Observations<Event>) -> Option<ObservationId> {
+        earlier.find_first(|_, event| match *event {
+            Event::Committed { key: own, regime, generation, .. } => {
+                own == key && (regime, generation) == self.order()
+            }
+            _ => false,
+        })
     }
 
     fn describe(self) -> String {
@@ -148,36 +193,40 @@ mod tests {
         Commit { regime, generation, value, at: SimTime::from_ns(at) }
     }
 
+    fn check_commit(commits: &mut Commits, key: u32, commit: Commit) -> Check {
+        commits.check_commit(NodeId(0), key, commit, &Observations::default())
+    }
+
     #[test]
     fn revive_excuses_only_earlier_commits_of_its_partition() {
         let mut commits = Commits::new(Rollbacks::default());
         let read = |commits: &mut Commits, key| {
-            assert_eq!(commits.check_read(NodeId(0), key, None), Ok(()));
+            assert_eq!(commits.check_read(NodeId(0), key, None, &Observations::default()), Ok(()));
             commits.rollbacks.count()
         };
         for key in [0, 1] {
-            assert_eq!(commits.check_commit(key, create_commit(2, 5, 50, 1)), Ok(()));
+            assert_eq!(check_commit(&mut commits, key, create_commit(2, 5, 50, 1)), Ok(()));
         }
         commits.revive(PartitionId::of_key(0), SimTime::from_ns(2));
         assert_eq!([1, 0, 0].map(|key| read(&mut commits, key)), [0, 1, 1]);
-        assert!(commits.check_commit(1, create_commit(4, 1, 60, 3)).is_err());
-        assert_eq!(commits.check_commit(0, create_commit(4, 1, 60, 3)), Ok(()));
+        assert!(check_commit(&mut commits, 1, create_commit(4, 1, 60, 3)).is_err());
+        assert_eq!(check_commit(&mut commits, 0, create_commit(4, 1, 60, 3)), Ok(()));
 
         commits.revive(PartitionId::of_key(0), SimTime::from_ns(2));
         assert_eq!(read(&mut commits, 0), 1);
-        assert!(commits.check_commit(0, create_commit(6, 1, 70, 4)).is_err());
+        assert!(check_commit(&mut commits, 0, create_commit(6, 1, 70, 4)).is_err());
     }
 
     #[test]
     fn second_revive_keeps_a_rollback_that_is_unread() {
         let mut commits = Commits::new(Rollbacks::default());
         for commit in [create_commit(2, 5, 50, 1), create_commit(4, 1, 10, 2)] {
-            assert_eq!(commits.check_commit(0, commit), Ok(()));
+            assert_eq!(check_commit(&mut commits, 0, commit), Ok(()));
             commits.revive(PartitionId::of_key(0), commit.at);
         }
         let record =
             Record { value: 10, regime: 4, generation: 1, updated: SimTime::ZERO, is_replicated: true };
-        assert_eq!(commits.check_read(NodeId(0), 0, Some(record)), Ok(()));
+        assert_eq!(commits.check_read(NodeId(0), 0, Some(record), &Observations::default()), Ok(()));
         assert_eq!(commits.rollbacks.count(), 1);
     }
 }

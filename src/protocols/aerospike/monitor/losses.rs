@@ -18,6 +18,7 @@ use super::super::node_set::NodeSet;
 use super::super::record::Record;
 use super::{Check, Event, NodeView};
 use crate::base::{HashTable, NodeId};
+use crate::monitor::{Evidence, Observations};
 
 /// For each key, the monitor keeps the latest write of so many clusters.
 const MAX_CLUSTERS: usize = 8;
@@ -98,6 +99,7 @@ impl Losses {
         (node, view): (NodeId, &NodeView),
         key: u32,
         read: Option<Record>,
+        earlier: &Observations<Event>,
     ) -> Check {
         let rank = |Record { generation, updated, .. }: Record| match config.conflict_resolution {
             ConflictResolution::Generation => (u64::from(generation), updated.as_ns()),
@@ -109,11 +111,17 @@ impl Losses {
             let is_recent = view.cluster == write.cluster || view.previous == Some(write.cluster);
             let holders = self.list_holders(partition, write, view);
             if !holders.is_empty() && (is_recent || config.commit_level == CommitLevel::All) {
-                return Err(format!(
+                let message = format!(
                     "{node} has generation {} of key {key}, although {holders:?} must have the acknowledged generation {}",
                     read.map_or(0, |record| record.generation),
                     write.record.generation
-                ));
+                );
+                let acknowledged = earlier.find_last(|_, event| {
+                    matches!(*event, Event::Acknowledged { key: own, record, .. } if (own, record) == (key, write.record))
+                });
+                let evidence =
+                    Evidence::new("lost-write", message).with_nodes([node]).with_nodes(holders.iter());
+                return Err(evidence.with_clash(acknowledged));
             }
         }
         Ok(())

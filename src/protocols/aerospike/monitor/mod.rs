@@ -19,7 +19,7 @@ use super::record::Record;
 use super::rollback::Rollbacks;
 use crate::base::keys::CheckSpec;
 use crate::base::{HashTable, NodeId, SimDuration, SimTime};
-use crate::monitor::{Monitor, Violations};
+use crate::monitor::{Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations};
 use commits::{Commit, Commits};
 use counters::Counters;
 pub(super) use event::Event;
@@ -61,6 +61,7 @@ pub(super) struct AerospikeMonitor {
     config: Config,
     layout: Rc<Layout>,
     violations: Violations,
+    earlier: Observations<Event>,
     nodes: Vec<NodeView>,
     untrusted: NodeSet,
     /// The time and the unavailable partitions of the first rebalance in each cluster.
@@ -83,10 +84,12 @@ struct NodeView {
     full: HashTable<PartitionId, u32>,
 }
 
-type Check = Result<(), String>;
+type Check = Result<(), Evidence>;
 
 impl Monitor<Event> for AerospikeMonitor {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &Event) {
+        self.earlier.record(node, event);
+
         let (view, is_consistent) = (&mut self.nodes[node.index()], self.config.is_consistent());
         self.counters.count(at, view, &self.layout, event);
         if !is_consistent {
@@ -102,31 +105,36 @@ impl Monitor<Event> for AerospikeMonitor {
                 if is_checked {
                     return;
                 }
-                (AVAILABILITY, self.check_availability(members, regime, unavailable))
+                (AVAILABILITY, self.check_availability(node, members, regime, unavailable))
             }
             Event::StoppedWrites { skew, between } => {
-                (AVAILABILITY, check_write_stop(node, view, skew, between))
+                (AVAILABILITY, check_write_stop(node, view, skew, between, &self.earlier))
             }
             Event::Stored { key, record } => (MONOTONICITY, self.check_monotonicity(node, key, record)),
             Event::Master { partition, regime } if is_consistent => {
-                (ONE_MASTER, self.commits.check_master(node, partition, regime))
+                (ONE_MASTER, self.commits.check_master(node, partition, regime, &self.earlier))
             }
             Event::Full { partition, regime, ref records } => {
                 view.full.insert(partition, regime);
-                (WRITES_SURVIVE, self.commits.check_full_replica(node, partition, regime, records))
+                (
+                    WRITES_SURVIVE,
+                    self.commits.check_full_replica(node, partition, regime, records, &self.earlier),
+                )
             }
             Event::Committed { key, regime, generation, value } => {
-                (WRITES_SURVIVE, self.commits.check_commit(key, Commit { regime, generation, value, at }))
+                let commit = Commit { regime, generation, value, at };
+                (WRITES_SURVIVE, self.commits.check_commit(node, key, commit, &self.earlier))
             }
             Event::Read { key, record } if is_consistent => {
-                (READS_COMMITTED, self.commits.check_read(node, key, record))
+                (READS_COMMITTED, self.commits.check_read(node, key, record, &self.earlier))
             }
-            Event::Read { key, record } => {
-                (NO_UNEXPECTED_LOSS, self.losses.check_read(&self.config, (node, view), key, record))
-            }
+            Event::Read { key, record } => (
+                NO_UNEXPECTED_LOSS,
+                self.losses.check_read(&self.config, (node, view), key, record, &self.earlier),
+            ),
             _ => return self.track(node, event),
         };
-        self.violations.record_if_violated(at, check, result);
+        self.violations.record(at, check, result);
     }
 
     fn on_crash(&mut self, _: SimTime, node: NodeId) {
@@ -135,6 +143,20 @@ impl Monitor<Event> for AerospikeMonitor {
 
     fn violations(&self) -> &Violations {
         &self.violations
+    }
+
+    fn summarize(&self, event: &Event) -> ObservationSummary {
+        let summary = ObservationSummary::new(event);
+        match *event {
+            Event::Stored { key, .. }
+            | Event::Read { key, .. }
+            | Event::Committed { key, .. }
+            | Event::Written { key, .. }
+            | Event::Acknowledged { key, .. }
+            | Event::ResolvesDuplicates { key }
+            | Event::RestoredRecord { key, .. } => summary.with_key(i64::from(key)),
+            _ => summary,
+        }
     }
 
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
@@ -159,7 +181,8 @@ impl AerospikeMonitor {
             config,
             counters: Counters::new(&layout),
             layout,
-            violations: Violations::new(checks),
+            violations: Violations::only(checks),
+            earlier: Observations::default(),
             nodes: (0..config.nodes).map(|_| NodeView::default()).collect(),
             untrusted: NodeSet::EMPTY,
             clusters: HashTable::new(),
@@ -184,7 +207,13 @@ impl AerospikeMonitor {
         }
     }
 
-    fn check_availability(&self, members: NodeSet, regime: u32, unavailable: &[PartitionId]) -> Check {
+    fn check_availability(
+        &self,
+        node: NodeId,
+        members: NodeSet,
+        regime: u32,
+        unavailable: &[PartitionId],
+    ) -> Check {
         let (roster, factor, trusted) =
             (self.config.nodes, self.config.replication_factor, members - self.untrusted);
         for (index, partition) in self.layout.partitions.iter().enumerate() {
@@ -209,9 +238,10 @@ impl AerospikeMonitor {
             };
             if is_wrong {
                 let state = if is_available { "available" } else { "unavailable" };
-                return Err(format!(
-                    "partition {partition:?} with the roster replicas {replicas:?} is {state} in the cluster {members:?}"
-                ));
+                let subject = format!("partition {partition:?} with the roster replicas {replicas:?}");
+                return Err(Evidence::new(state, format!("{subject} is {state} in the cluster {members:?}"))
+                    .with_nodes(members.iter())
+                    .with_clash(find_cluster_change(&self.earlier, node)));
             }
         }
         Ok(())
@@ -226,19 +256,43 @@ impl AerospikeMonitor {
             ConflictResolution::Generation => record.generation < old.generation,
             ConflictResolution::LastUpdateTime => record.updated < old.updated,
         };
-        if is_older { Err(format!("{node} replaces {old:?} of key {key} with {record:?}")) } else { Ok(()) }
+        if !is_older {
+            return Ok(());
+        }
+
+        Err(Evidence::new("older-version", format!("{node} replaces {old:?} of key {key} with {record:?}"))
+            .with_nodes([node])
+            .with_clash(find_stored_record(&self.earlier, node, key)))
     }
 }
 
-fn check_write_stop(node: NodeId, view: &NodeView, skew: SimDuration, between: NodeSet) -> Check {
+fn check_write_stop(
+    node: NodeId,
+    view: &NodeView,
+    skew: SimDuration,
+    between: NodeSet,
+    earlier: &Observations<Event>,
+) -> Check {
     let outsiders = between - view.members;
     if outsiders.is_empty() {
         return Ok(());
     }
-    Err(format!(
-        "{node} stops writes for a clock skew of {skew} with {outsiders:?}, outside its cluster {:?}",
-        view.members
-    ))
+
+    let stops = format!("{node} stops writes for a clock skew of {skew} with {outsiders:?}");
+    Err(Evidence::new("skew-outside-cluster", format!("{stops}, outside its cluster {:?}", view.members))
+        .with_nodes([node])
+        .with_nodes(outsiders.iter())
+        .with_clash(find_cluster_change(earlier, node)))
+}
+
+fn find_cluster_change(earlier: &Observations<Event>, node: NodeId) -> Option<ObservationId> {
+    earlier.find_last(|other, event| other == node && matches!(event, Event::ClusterChanged { .. }))
+}
+
+fn find_stored_record(earlier: &Observations<Event>, node: NodeId, key: u32) -> Option<ObservationId> {
+    earlier.find_last(|other, event| {
+        other == node && matches!(*event, Event::Stored { key: own, .. } if own == key)
+    })
 }
 
 #[cfg(test)]
@@ -254,7 +308,7 @@ mod tests {
         let (members, partitions) = (NodeSet::of(layout.roster_master(0)), layout.partitions.clone());
         let config = Config::from_settings(&Settings::default(), 2, &[]);
         let monitor = AerospikeMonitor::new(config, layout, Rollbacks::default());
-        assert_eq!(monitor.check_availability(members, 4, &partitions), Ok(()));
-        assert!(monitor.check_availability(members, 4, &[]).is_err());
+        assert_eq!(monitor.check_availability(NodeId(0), members, 4, &partitions), Ok(()));
+        assert!(monitor.check_availability(NodeId(0), members, 4, &[]).is_err());
     }
 }

@@ -1,0 +1,106 @@
+//! Describes a violation as data, for the code that groups, shrinks and explains failures.
+
+use std::fmt;
+
+use super::ObservationId;
+use crate::base::NodeId;
+
+/// Why a check found a violation. Rewording the message of the violation does not change its cause.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Cause {
+    pub check: &'static str,
+    /// Distinguishes the ways in which the check can fail, such as `no-leader`.
+    pub kind: &'static str,
+    /// The nodes have their ids in the cluster, not those in their role or group.
+    pub nodes: Vec<NodeId>,
+    /// The earlier observations that the violating observation contradicts. Only a run that records a timeline
+    /// has them.
+    pub clashes: Vec<ObservationId>,
+    pub(crate) panic: Option<CaughtPanic>,
+}
+
+impl Cause {
+    pub fn new(check: &'static str, kind: &'static str) -> Self {
+        Cause { check, kind, nodes: Vec::new(), clashes: Vec::new(), panic: None }
+    }
+
+    pub(crate) fn of_panic(check: &'static str, panic: CaughtPanic) -> Self {
+        Cause { panic: Some(panic), ..Cause::new(check, check) }
+    }
+
+    #[must_use]
+    pub fn with_nodes(self, nodes: Vec<NodeId>) -> Self {
+        Cause { nodes, ..self }
+    }
+
+    /// Two failures are the same failure if this name is equal. It has no comma, quote or line break. The kind of
+    /// a panic is its place in the source code.
+    pub fn name_failure_kind(&self) -> String {
+        let location = self.panic.as_ref().and_then(|panic| panic.location.as_deref());
+        let name = format!("{}/{}", self.check, location.unwrap_or(self.kind));
+        name.replace([',', '"', '\n', '\r'], "_")
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct CaughtPanic {
+    pub(crate) message: String,
+    /// File, line and column, as in `src/node.rs:7:9`.
+    pub(crate) location: Option<String>,
+}
+
+impl fmt::Display for CaughtPanic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.location {
+            Some(location) => write!(f, "{} (at {location})", self.message),
+            None => f.write_str(&self.message),
+        }
+    }
+}
+
+/// What an invariant knows when it detects a violation. See the [example](super::Observations).
+// The box keeps `Result<(), Evidence>` in a register, because each observation passes through several checks.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Evidence(Box<EvidenceParts>);
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct EvidenceParts {
+    kind: &'static str,
+    message: String,
+    nodes: Vec<NodeId>,
+    clashes: Vec<ObservationId>,
+}
+
+impl Evidence {
+    /// `kind` names one way in which the invariant can fail, such as `two-leaders`. Sweeps group failures by their
+    /// kind, and `atropos shrink` preserves it. Only people read `message`.
+    #[cold]
+    pub fn new(kind: &'static str, message: impl Into<String>) -> Self {
+        let message = message.into();
+        Evidence(Box::new(EvidenceParts { kind, message, nodes: Vec::new(), clashes: Vec::new() }))
+    }
+
+    /// Adds the nodes that the violation is about, with the ids that the monitor receives.
+    #[must_use]
+    pub fn with_nodes(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
+        for node in nodes {
+            if !self.0.nodes.contains(&node) {
+                self.0.nodes.push(node);
+            }
+        }
+        self
+    }
+
+    /// Adds an earlier observation that the current one contradicts. The explanation of the failure shows both.
+    #[must_use]
+    pub fn with_clash(mut self, observation: Option<ObservationId>) -> Self {
+        self.0.clashes.extend(observation);
+        self
+    }
+
+    pub(super) fn into_message_and_cause(self, check: &'static str) -> (String, Cause) {
+        let EvidenceParts { kind, message, nodes, clashes } = *self.0;
+        (message, Cause { nodes, clashes, ..Cause::new(check, kind) })
+    }
+}
