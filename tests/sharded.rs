@@ -8,7 +8,7 @@ use atropos::check::Verdict;
 use atropos::registry;
 use atropos::report::{Latencies, LatencySummary};
 use atropos::run::Outcome;
-use atropos::scenario::Scenario;
+use atropos::scenario::{self, Scenario, Source};
 use folder::Folder;
 
 fn read_scenarios(name: &str, set: &[&str]) -> Vec<Scenario> {
@@ -270,4 +270,23 @@ fn placement_command_prints_a_row_for_each_method() {
     assert!(
         folder.atropos("placement --servers 3 --replicas 3").with(2).err.contains("set `--servers` to 4")
     );
+}
+
+/// The snapshot of a group survives the crash, but the reports of its entry still waited for the sync.
+#[test]
+fn only_replica_may_restart_from_an_unsynced_snapshot() {
+    let text = b"protocol = 'sharded'
+duration = '210ms'
+nodes = 1
+network.latency = '10ms'
+disk.sync = { lognormal = { median = '1.307851ms', sigma = 0.939 } }
+clients = { count = 0, keys = 1 }
+sharded = { groups = 9, share_heartbeats = false, snapshot_after = 1 }
+faults = [{ kind = 'crash', target = [0], at = '160ms', for = '2us' }]";
+    let source = Source { path: "one.toml", name: "one".into(), text };
+    let scenario = scenario::read(source, &registry::specs()).unwrap();
+
+    let outcome = registry::run(&scenario, Seed(2687), &mut ());
+    assert_eq!(outcome.violation(), None);
+    assert_eq!(outcome.counters.writes_lost, 1);
 }

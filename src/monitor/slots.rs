@@ -163,12 +163,11 @@ impl SlotMonitors {
             let acceptor = NodeId(missing.trailing_zeros());
             let vote = format!("an acceptance by {acceptor} for slot {slot} in ballot {ballot:?}");
             let detail = format!("{node} counts {vote}, but {acceptor} did not accept that value");
-            let last_vote = self.earlier.find_last(|other, event| match *event {
-                SlotEvent::Accepted { slot: own, .. } => other == acceptor && own == slot,
-                SlotEvent::Promised { slot: own, .. } => {
-                    other == acceptor && (own == slot || !self.promises_by_slot)
-                }
-                _ => false,
+            let accepted = self.earlier.find_last(|other, event| {
+                other == acceptor && matches!(*event, SlotEvent::Accepted { slot: own, .. } if own == slot)
+            });
+            let last_vote = accepted.or_else(|| {
+                self.earlier.find_last(|other, event| other == acceptor && matches!(event, SlotEvent::Promised { slot: own, .. } if *own == slot || !self.promises_by_slot))
             });
             let evidence = Evidence::new("missing-acceptance", detail)
                 .with_nodes([node, acceptor])

@@ -30,6 +30,7 @@ pub(super) fn describe_case(case: &Case) -> String {
         format!(" All faults end at {}{exception}.", at.since(SimTime::ZERO))
     });
     let (check, detail) = (case.violation.name, case.violation.detail.as_deref().unwrap_or_default());
+    let detail = detail.lines().next().unwrap_or_default();
     let separator = if detail.starts_with("at ") { " " } else { ": " };
     format!("{faults}{healing} The check `{check}` fails{separator}{}.", detail.trim_end_matches('.'))
 }

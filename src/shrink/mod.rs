@@ -20,7 +20,8 @@ mod tests;
 
 use crate::base::keys::SettingValue;
 use crate::base::{Latency, SimDuration, SimTime};
-use crate::run::{LINEARIZABILITY, Outcome, create_scenario_for_seed};
+use crate::monitor::CONVERGENCE;
+use crate::run::{LINEARIZABILITY, LIVENESS, Outcome, create_scenario_for_seed};
 use crate::scenario::Scenario;
 use crate::sweep::{Interrupt, RunFunction};
 use ablation::Ablation;
@@ -158,6 +159,11 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
 
 /// Removes or simplifies the assumptions of the protocol that have no effect on the events of `best`.
 fn remove_unused_settings(search: &mut Search<'_>, best: &mut Case) {
+    // Timeouts also determine how long these checks wait for a recovery, and the digest does not cover that.
+    if [LIVENESS, CONVERGENCE.name].contains(&best.violation.name) {
+        return;
+    }
+
     let max_work = search.work + search.environment.max_work / 10;
 
     search.is_last_step = true;

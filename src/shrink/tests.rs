@@ -160,6 +160,19 @@ fn settings_that_change_the_run_stay_without_a_control() {
     assert!(shrunk.text.contains("asynchronous") && !shrunk.text.contains("max_sessions"), "{}", shrunk.text);
 }
 
+/// With the default of a removed timeout, a run could stall for an unrelated reason.
+#[test]
+fn stall_without_a_control_keeps_all_protocol_settings() {
+    let text = "protocol = 'raft'\nnodes = 3\nduration = '3s'\nclients.count = 1\nliveness.within = '100ms'\n\
+        faults = [{ kind = 'crash', target = 'all', at = '1s', for = '1ms' }]\nraft.max_entries = 63";
+    let shrunk = shrink_first_failure(text, u64::MAX, 0.0);
+    assert!(
+        shrunk.text.contains("\"liveness\"") && shrunk.text.contains("max_entries = 63"),
+        "{}",
+        shrunk.text
+    );
+}
+
 #[test]
 fn timeout_also_ends_the_measurements() {
     let shrunk = shrink_first_failure(

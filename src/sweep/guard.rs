@@ -45,11 +45,14 @@ pub fn run_guarded(
 
             let panic = outcome.causes.iter().find_map(|cause| cause.panic.as_ref());
             let check = outcome.checks.iter_mut().find(|check| check.name == PANIC);
-            if let Some((panic, check)) = panic.zip(check) {
+            // A panic without a time occurred after the events that the digest covers.
+            if let Some((panic, check)) = panic.zip(check)
+                && let Some(at) = check.at
+            {
                 // The digest of a panic covers only the completed events, as in early versions.
                 outcome.digest = digest;
                 let event = find_event().map_or(String::new(), |(_, event)| format!(", {event}"));
-                check.detail = Some(format!("at {}{event}: {panic}", outcome.ended));
+                check.detail = Some(format!("at {at}{event}: {panic}"));
             }
             return Ok(outcome);
         }
@@ -120,7 +123,7 @@ impl Watcher for RunInterrupter<'_> {
     fn on_check_step(&mut self) -> bool {
         self.is_checking = true;
         self.is_interrupted |= self.interrupt.is_interrupted();
-        self.watcher.on_check_step() && !self.is_interrupted
+        self.watcher.on_check_step() && !self.is_interrupted && !self.memory.is_exhausted_by_checks()
     }
 }
 

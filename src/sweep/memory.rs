@@ -25,13 +25,20 @@ pub(super) struct MemoryGuard {
     /// The memory of the process at the last measurement, in bytes.
     resident: Option<u64>,
     is_exhausted: bool,
+    has_ended_checks: bool,
 }
 
 impl MemoryGuard {
     pub(super) fn new(limit: Option<u64>) -> Self {
         static DEFAULT_LIMIT: LazyLock<u64> = LazyLock::new(|| find_default_limit(read_file));
         let limit = limit.unwrap_or_else(|| *DEFAULT_LIMIT);
-        MemoryGuard { limit, last_measurement: Stopwatch::start(), resident: None, is_exhausted: false }
+        MemoryGuard {
+            limit,
+            last_measurement: Stopwatch::start(),
+            resident: None,
+            is_exhausted: false,
+            has_ended_checks: false,
+        }
     }
 
     /// `events` is the number of events of the run so far.
@@ -41,6 +48,15 @@ impl MemoryGuard {
             self.measure_if_due();
         }
         self.is_exhausted
+    }
+
+    /// If the limit has ended the events of a run, its history is still checked, because it may show a violation.
+    pub(super) fn is_exhausted_by_checks(&mut self) -> bool {
+        if !self.is_exhausted {
+            self.measure_if_due();
+            self.has_ended_checks = self.is_exhausted;
+        }
+        self.has_ended_checks
     }
 
     #[cold]

@@ -116,7 +116,12 @@ impl<'a> Explanation<'a> {
     }
 
     fn add_claim(&mut self, check: &CheckResult) {
-        self.add(0, format!("`{}` is violated: {}.", check.name, remove_time_prefix(check)), None);
+        let mut claim = remove_time_prefix(check);
+        if check.name == LIVENESS {
+            // Further lines describe each node, as the explanation does.
+            claim = claim.lines().next().unwrap_or_default().trim_end_matches('.');
+        }
+        self.add(0, format!("`{}` is violated: {claim}.", check.name), None);
     }
 
     fn add_numbered(&mut self, text: String, subject: Subject) {

@@ -161,7 +161,7 @@ fn unwritable_result_is_an_error() {
     let folder = Folder::new("shrink-unwritable");
     folder.write("bug.toml", SKIPS_REPLICATION);
     folder.write("file", "");
-    folder.write("results/bug/shrunk-0x0/timeline.html/inside", "");
+    std::fs::create_dir_all(folder.0.join("results/bug/shrunk-0x0/timeline.html")).unwrap();
 
     for out in ["file", "results"] {
         let ended = folder.atropos(&format!("shrink bug.toml --out {out}")).with(2);
