@@ -223,9 +223,11 @@ impl InSyncReplicaCompleteness {
 
         let clash = match event {
             PrimarySecondaryEvent::Log(_) => self.find_assignment(earlier),
-            _ => earlier.find_first(|replica, event| {
-                replica.index() < logs.len()
-                    && matches!(*event, PrimarySecondaryEvent::Log(LogEvent::Committed { index: last, .. }) if last >= index)
+            _ => earlier.find_first(|sender, event| match *event {
+                PrimarySecondaryEvent::Log(LogEvent::Committed { index: last, .. }) => {
+                    sender.index() < logs.len() && last >= index
+                }
+                _ => false,
             }),
         };
         Err(evidence.with_nodes([replica, node]).with_clash(clash))

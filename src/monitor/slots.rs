@@ -166,12 +166,15 @@ impl SlotMonitors {
             let accepted = self.earlier.find_last(|other, event| {
                 other == acceptor && matches!(*event, SlotEvent::Accepted { slot: own, .. } if own == slot)
             });
-            let last_vote = accepted.or_else(|| {
-                self.earlier.find_last(|other, event| other == acceptor && matches!(event, SlotEvent::Promised { slot: own, .. } if *own == slot || !self.promises_by_slot))
+            let promised = self.earlier.find_last(|other, event| match *event {
+                SlotEvent::Promised { slot: own, .. } => {
+                    other == acceptor && (own == slot || !self.promises_by_slot)
+                }
+                _ => false,
             });
             let evidence = Evidence::new("missing-acceptance", detail)
                 .with_nodes([node, acceptor])
-                .with_clash(last_vote);
+                .with_clash(accepted.or(promised));
             return self.violations.record(at, CHOSEN_BY_QUORUM, Err(evidence));
         }
         if chosen.is_none_or(|(known, _)| ballot < known) {

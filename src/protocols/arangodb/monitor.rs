@@ -476,8 +476,9 @@ impl ClusterMonitor {
             let detail = format!(
                 "Current lists {node} for shard {shard}, but {node} lacks an acknowledged write of key {key}"
             );
-            let acknowledged = self.earlier.find_last(|_, event| {
-                matches!(*event, Event::Acknowledged { shard: s, key: k, revision: r } if (s, k, r) == (shard, key, revision))
+            let acknowledged = self.earlier.find_last(|_, event| match *event {
+                Event::Acknowledged { shard: s, key: k, revision: r } => (s, k, r) == (shard, key, revision),
+                _ => false,
             });
             // If the current observation is the acknowledgement, it contradicts Current.
             let clash = acknowledged.or_else(|| self.find_update_of_current(shard));

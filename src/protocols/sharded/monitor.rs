@@ -135,7 +135,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
         match event {
             Observation::Replica(id, Either::First(event)) => {
                 name_nodes_of_group(self.map_names.clone(), || {
-                    self.map.observe(at, NodeId(id.member), event)
+                    self.map.observe(at, NodeId(id.member), event);
                 });
                 copy_violations(&self.map, id.group, &self.layout, &mut self.violations);
             }

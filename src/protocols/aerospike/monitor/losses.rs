@@ -116,8 +116,9 @@ impl Losses {
                     read.map_or(0, |record| record.generation),
                     write.record.generation
                 );
-                let acknowledged = earlier.find_last(|_, event| {
-                    matches!(*event, Event::Acknowledged { key: own, record, .. } if (own, record) == (key, write.record))
+                let acknowledged = earlier.find_last(|_, event| match *event {
+                    Event::Acknowledged { key: own, record, .. } => own == key && record == write.record,
+                    _ => false,
                 });
                 let evidence =
                     Evidence::new("lost-write", message).with_nodes([node]).with_nodes(holders.iter());
