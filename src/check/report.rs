@@ -128,7 +128,7 @@ impl ReportedOperation {
     ) -> Option<Self> {
         let HistoryOperation { process, f, key, input, output, returned, .. } = operation.clone();
         let value = match f.name() {
-            "read" | "txn" | "propose" if !output.is_nil() => output,
+            "read" | "get" | "txn" | "propose" if !output.is_nil() => output,
             _ if input.is_nil() => output,
             _ => input,
         };

@@ -168,7 +168,9 @@ fn tries_to_write_value(operation: &HistoryOperation, value: &Value) -> bool {
         (Function::Append, Value::Text(piece)) => {
             matches!(value, Value::Text(text) if !piece.is_empty() && text.contains(&**piece))
         }
-        (f, parts) if f.name() == "txn" => {
+        (Function::Txn | Function::Write, parts)
+            if parse_transaction(parts).is_ok_and(|steps| !steps.is_empty()) =>
+        {
             let accesses = parse_transaction(parts).unwrap_or_default();
             accesses.iter().any(|access| access.is_write && access.value == value)
         }
