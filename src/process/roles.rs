@@ -157,6 +157,13 @@ pub struct TwoRoles<A, B> {
     nodes: RoleNodes,
 }
 
+impl<A, B> TwoRoles<A, B> {
+    /// Returns the process of this node's role.
+    pub fn process(&self) -> &Either<A, B> {
+        &self.process
+    }
+}
+
 /// Wraps messages, records and timers of the first role in [`Either::First`].
 struct FrontEndScope(RoleNodes);
 

@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::fmt;
 
 use super::cause::{Cause, classify_durability_violation, classify_level_violation};
+use super::losses::LossAccount;
 use super::outcome::{CheckResult, LINEARIZABILITY};
 use super::trace::Watcher;
 use crate::base::SimTime;
@@ -18,6 +19,7 @@ pub(super) struct HistoryChecker<'a> {
     pub(super) history: &'a History,
     pub(super) case: &'a CheckInput,
     pub(super) model: &'a SelectedModel,
+    pub(super) losses: Option<LossAccount>,
     pub(super) watcher: &'a mut dyn Watcher,
     pub(super) causes: &'a mut Vec<Cause>,
 }
@@ -58,7 +60,7 @@ impl HistoryChecker<'_> {
                     summarize_consistency_level_check(weaker.check_level(*level), case)
                 }
                 (ConsistencyPromise::LinearizableWrites, Ok(model)) => self.check_linearizable_writes(model),
-                (ConsistencyPromise::Durability, Ok(model)) => check_durability(case, model),
+                (ConsistencyPromise::Durability, Ok(model)) => check_durability(case, model, self.losses),
             };
             results.push((promise.find_check_name(), found));
         }
@@ -121,24 +123,45 @@ fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) ->
     )
 }
 
-fn check_durability(case: &CheckInput, model: &Specification) -> ClassifiedVerdict {
-    let found = match Durability::measure_durability(case, model) {
+/// The surviving state can convict a run, but cannot acquit it: the check does not trust the protocol.
+fn check_durability(
+    case: &CheckInput,
+    model: &Specification,
+    losses: Option<LossAccount>,
+) -> ClassifiedVerdict {
+    let found = match Durability::from_proven_losses(case, model) {
         Ok(found) => found,
         Err(why) => return ((Verdict::Unknown, Some(why), None), None),
     };
     let example = found.examples.first();
     let event = find_violating_event(example, case);
-    if found.verdict != Verdict::Invalid {
+    let exact = losses.filter(|losses| losses.is_exact);
+    let has_lost_writes = exact.is_some_and(|losses| losses.lost > 0);
+    if found.verdict != Verdict::Invalid && !has_lost_writes {
         return ((found.verdict, found.note, event), None);
     }
-    let story = example.map_or(String::new(), |example| format!("; {}", example.story));
-    let lists = [&found.lost, &found.dirty, &found.failed_seen, &found.unexpected];
-    let (acknowledged, [lost, dirty, failed, unexpected]) = (found.acknowledged, lists.map(Vec::len));
-    let detail = format!(
-        "of {acknowledged} acknowledged writes {lost} lost; dirty reads {dirty}, \
-         reads of failed writes {failed}, reads without a matching write {unexpected}{story}"
+
+    let proven = [found.lost.len() as u64, found.dirty.len() as u64];
+    let [lost, dirty] = exact.map_or(proven, |losses| [losses.lost, losses.dirty_reads]);
+    let bound = if exact.is_some() { "" } else { "at least " };
+    let mut detail = format!(
+        "of {} acknowledged writes {bound}{lost} lost; dirty reads {bound}{dirty}, reads of failed writes {}, \
+         reads without a matching write {}",
+        found.acknowledged,
+        found.failed_seen.len(),
+        found.unexpected.len()
     );
-    ((Verdict::Invalid, Some(detail), event), Some(classify_durability_violation(&found)))
+    if proven[0] > lost {
+        detail +=
+            &format!("; clients saw {} writes disappear, some of which survive on other nodes", proven[0]);
+    }
+    match example {
+        Some(example) => detail += &format!("; {}", example.story),
+        None => detail += "; no read shows the loss",
+    }
+
+    let kind = if has_lost_writes { "lost-write" } else { classify_durability_violation(&found) };
+    ((Verdict::Invalid, Some(detail), event), Some(kind))
 }
 
 fn find_violating_event(example: Option<&LevelViolation>, case: &CheckInput) -> Option<usize> {

@@ -203,8 +203,14 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         }
         let not_judged = final_checks.extract_if(.., |check| !check.was_check_possible()).collect();
         let mut causes = Vec::new();
-        let checker =
-            HistoryChecker { history: &history, case: &case, model: &model, watcher, causes: &mut causes };
+        let checker = HistoryChecker {
+            history: &history,
+            case: &case,
+            model: &model,
+            losses,
+            watcher,
+            causes: &mut causes,
+        };
         let stopped = impossible.zip(Some(ended));
         let (report, history_checks) = checker.check_levels(&scenario.promises, &convergence, stopped);
         let measures = if is_complete {

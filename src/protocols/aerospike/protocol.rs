@@ -128,6 +128,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);
     exclude_rollbacks(scenario, rollbacks.count_recorded(), &mut outcome);
+    outcome.protocol_counters.push(("writes_discarded", outcome.losses.map_or(0, |losses| losses.lost)));
     if config.backup_at.is_some() {
         outcome.protocol_counters.extend(backup.take().list_counters());
     }

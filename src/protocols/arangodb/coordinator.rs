@@ -9,7 +9,6 @@ use super::config::{Bug, Role};
 use super::hosts::Hosts;
 use super::ids::{ServerId, ShardId};
 use super::message::{Action, Message, Origin, Response, ShardRequest, ShardResult};
-use super::monitor::Event;
 use super::store::{AgencyState, Bootstrap, Entry, Mode, Plan, Target, Transaction};
 use super::task::{ClusterConfig, Ctx, Timer};
 use crate::base::{ClientId, NodeId, SimDuration};
@@ -65,9 +64,6 @@ impl Coordinator {
         if self.pending.get(&origin).is_some_and(|pending| pending.request.id > request.id) {
             return;
         }
-        if request.action.is_write() {
-            ctx.observe(Event::WriteStarted { shard });
-        }
         self.pending.insert(origin, PendingRequest { shard, request, waited: SimDuration::ZERO });
         self.forward(origin, ctx);
     }
@@ -122,11 +118,8 @@ impl Coordinator {
     }
 
     fn finish_request(&mut self, origin: Origin, id: RequestId, result: ShardResult, ctx: &mut Ctx) {
-        let Some(pending) = self.pending.get(&origin).filter(|pending| pending.request.id == id) else {
+        if self.pending.get(&origin).is_none_or(|pending| pending.request.id != id) {
             return;
-        };
-        if pending.request.action.is_write() {
-            ctx.observe(Event::WriteFinished { shard: pending.shard });
         }
         self.pending.remove(&origin);
         ctx.cancel_timer(Timer::Retry(origin));

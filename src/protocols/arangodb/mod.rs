@@ -26,7 +26,6 @@ mod hosts;
 mod ids;
 mod jobs;
 mod leader;
-mod measures;
 mod message;
 mod monitor;
 mod node;

@@ -10,7 +10,6 @@ use super::admin::Admin;
 use super::config::{Config, Role};
 use super::hosts::Hosts;
 use super::ids::{ServerId, ServerSet, ShardId};
-use super::measures::{Lineage, Outages};
 use super::storage::{LogPosition, Revision};
 use super::store::{AgencyState, Current, Entry, Health, Mode, Plan, Transaction};
 use crate::base::keys::CheckSpec;
@@ -26,9 +25,6 @@ pub(crate) enum Event {
     Supervises { term: u64 },
     FirstHeartbeat { server: ServerId },
     Judged { server: ServerId, health: Health },
-    // Coordinators.
-    WriteStarted { shard: ShardId },
-    WriteFinished { shard: ShardId },
     // DB servers and their disks.
     LearnedTerm { shard: ShardId, term: u64 },
     LostDisk,
@@ -97,9 +93,6 @@ const AGREEMENT: CheckSpec = CheckSpec {
 };
 
 const COUNTERS: &[&str] = &[
-    "acknowledged_writes_lost",
-    "shard_outages",
-    "longest_shard_outage_ms",
     "agency_transactions",
     "agency_leaders",
     "servers_failed",
@@ -149,16 +142,6 @@ struct ShardHistory {
     /// The failover candidates before the latest takeover.
     earlier_candidates: ServerSet,
     dropped: ServerSet,
-    lineage: Lineage,
-    outages: Outages,
-}
-
-impl ShardHistory {
-    fn record_inheritance(&mut self, leader: ServerId, epoch: u64) {
-        let revisions = self.stored.get(&leader).into_iter().flat_map(BTreeMap::values);
-        let inherited = revisions.filter(|revision| revision.0 < epoch).max();
-        self.lineage.on_takeover(epoch, inherited.copied().unwrap_or_default());
-    }
 }
 
 /// The reports of a server since its last crash.
@@ -182,11 +165,9 @@ impl Monitor<Event> for ClusterMonitor {
                 self.check_agreement(at, node, state.revision, transaction);
                 self.on_transaction(at, state, transaction);
             }
-            Event::WriteStarted { shard } => self.shards[shard].outages.on_write_started(at),
-            Event::WriteFinished { shard } => self.shards[shard].outages.on_write_finished(at),
             Event::Acknowledged { shard, key, .. } => self.check_candidates(at, shard, key..=key),
             Event::Loaded { shard, .. } => self.check_candidates(at, shard, 0..=u32::MAX),
-            Event::TookOver { shard, epoch, .. } => self.on_takeover(at, server, shard, epoch),
+            Event::TookOver { shard, .. } => self.on_takeover(at, server, shard),
             Event::Accepted { shard, version, clock } => {
                 self.check_writer(at, server, (shard, version), clock);
             }
@@ -260,16 +241,7 @@ impl ClusterMonitor {
 
     fn read_counter(&self, name: &str) -> u64 {
         let counted = |name: &str| self.counters.get(name).copied().unwrap_or(0);
-        let outages = self.shards.iter().map(|shard| shard.outages.close());
-        let count_lost = |shard: &ShardHistory| {
-            shard.lineage.count_lost_writes(shard.stored.values().any(|stored| !stored.is_empty()))
-        };
         match name {
-            "acknowledged_writes_lost" => self.shards.iter().map(count_lost).sum(),
-            "shard_outages" => outages.map(|outages| outages.count).sum(),
-            "longest_shard_outage_ms" => {
-                outages.map(|one| one.longest.as_ns() / 1_000_000).max().unwrap_or(0)
-            }
             "shards_sharing_a_host" => {
                 self.state.plans.iter().filter(|plan| self.shares_host(plan)).count() as u64
             }
@@ -340,7 +312,6 @@ impl ClusterMonitor {
             Event::Acknowledged { shard, key, revision } => {
                 let latest = self.shards[shard].acknowledged.entry(key).or_default();
                 *latest = revision.max(*latest);
-                self.shards[shard].lineage.on_acknowledged(revision);
             }
             Event::Dropped { shard, server } => {
                 self.shards[shard].dropped = self.shards[shard].dropped.with(server);
@@ -490,10 +461,9 @@ impl ClusterMonitor {
         }
     }
 
-    /// The loss of all copies is no violation. The counter `acknowledged_writes_lost` reports the lost writes.
-    fn on_takeover(&mut self, at: SimTime, server: ServerId, shard: ShardId, epoch: u64) {
+    /// The loss of all copies is no violation. The results of the run report the lost writes.
+    fn on_takeover(&mut self, at: SimTime, server: ServerId, shard: ShardId) {
         let history = &mut self.shards[shard];
-        history.record_inheritance(server, epoch);
         if history.without_disk.contains(server)
             && history.earlier_candidates.difference(history.without_disk).is_empty()
         {
@@ -522,12 +492,6 @@ impl ClusterMonitor {
             return;
         }
         let before = std::mem::replace(&mut self.state, state.clone());
-        // A leader can crash before it reports its takeover, although its first write has reached the disk.
-        for (shard, current) in state.currents.iter().enumerate() {
-            if current.epoch != before.currents[shard].epoch {
-                self.shards[shard].record_inheritance(current.leader, current.epoch);
-            }
-        }
         // An agent can crash between a transaction and its report, and then restart from a snapshot.
         if state.revision > before.revision + 1 {
             return;

@@ -8,8 +8,8 @@ use super::monitor::ClusterMonitor;
 use super::node::{Consensus, Node};
 use super::survivors::list_surviving_writes;
 use super::task::ClusterConfig;
-use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
+use crate::base::{Seed, SimDuration};
 use crate::concat_slices;
 use crate::protocols::setting_problems::check_election_timeout;
 use crate::replication::estimate_election_time;
@@ -87,7 +87,7 @@ fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn 
         let steps = config.usual_recovery_time() + config.grace + scenario.estimate_slow_round_trip() * 20;
         estimate_election_time(3, config.agents, timeouts, latency, vote) + steps
     });
-    Simulation::<Node<G>, _, _>::new(read_config(&scenario.protocol_settings))
+    let mut outcome = Simulation::<Node<G>, _, _>::new(read_config(&scenario.protocol_settings))
         .with_node_settings(scenario, read_config)
         .with_clients(ServiceClient::all(DocumentService, &scenario.clients, config.coordinators))
         .with_monitor(ClusterMonitor::new(&config, hosts.clone()))
@@ -96,7 +96,21 @@ fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn 
         .with_shards("shard", move |key| config.shard_of(key) as u32)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
-        .run(scenario, seed, watcher)
+        .run(scenario, seed, watcher);
+    outcome.protocol_counters.splice(0..0, list_counters_of_accounts(&outcome));
+    outcome
+}
+
+/// Scripts read the lost writes and the outages of writes under these names.
+fn list_counters_of_accounts(outcome: &Outcome) -> [(&'static str, u64); 3] {
+    const LONG_OUTAGE: SimDuration = SimDuration::from_secs(2);
+    let long_outages = outcome.write_outages.iter().filter(|outage| outage.duration >= LONG_OUTAGE);
+    let longest = outcome.outages.and_then(|account| account.writes?.longest);
+    [
+        ("acknowledged_writes_lost", outcome.losses.map_or(0, |losses| losses.lost)),
+        ("shard_outages", long_outages.count() as u64),
+        ("longest_shard_outage_ms", longest.map_or(0, |outage| outage.duration.as_ns() / 1_000_000)),
+    ]
 }
 
 /// Clients know only the coordinators, and every coordinator serves every operation.

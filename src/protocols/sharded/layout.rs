@@ -101,10 +101,6 @@ impl Layout {
         self.shards[self.shards.len() - 1].0.end
     }
 
-    pub(super) fn find_initial_shard(&self, key: u32) -> u32 {
-        self.shards.partition_point(|(range, _)| range.end <= key) as u32
-    }
-
     /// Lists the groups that can store shards.
     pub(super) fn list_data_groups(&self) -> impl ExactSizeIterator<Item = GroupId> + use<> {
         (0..self.servers.len() as u32 - 1).map(GroupId)

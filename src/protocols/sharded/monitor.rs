@@ -1,10 +1,14 @@
 //! Checks the invariants of shards and servers, and runs the monitors of the map and of each group.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use super::invariants::{COMPLETE_HANDOVER, MAP_CONSISTENCY, Report, SINGLE_OWNER, ShardInvariants};
 use super::message::Observation;
 use super::node::NodeConfig;
+use super::shard_map::MapVersion;
 use super::store::StoreEvent;
 use super::{Config, GroupId, GroupProtocol, Layout, ReplicaId, ShardMap, ShardStore};
 use crate::base::keys::CheckSpec;
@@ -27,6 +31,10 @@ const QUEUE_LIMIT: CheckSpec = CheckSpec {
 pub(in crate::protocols) const CHECKS: &[CheckSpec] =
     &[SINGLE_OWNER, COMPLETE_HANDOVER, MAP_CONSISTENCY, ZONE_SPREAD, QUEUE_LIMIT];
 
+/// The first key of each shard that has existed in the run. Two keys without such a key between them have always
+/// been in the same shard.
+pub(super) type ShardStarts = Rc<RefCell<BTreeSet<u32>>>;
+
 type FindPlace = fn(&Server) -> u32;
 
 pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> {
@@ -42,6 +50,9 @@ pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<Sh
     servers: Vec<Server>,
     /// The servers that have reported each group.
     hosts: Vec<Vec<Server>>,
+    pub(super) shard_starts: ShardStarts,
+    /// The number of splits that `shard_starts` includes.
+    splits: u64,
     ignored_commands: u64,
     violations: Violations,
 }
@@ -61,6 +72,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             (ShardInvariants::new(&layout, initial_map), vec![Vec::new(); groups.len() + 1]);
         let name_servers = |group| GroupNames::Servers(layout.servers_of(group).into());
         ShardedMonitor {
+            shard_starts: Rc::new(RefCell::new(layout.shards.iter().map(|(range, _)| range.start).collect())),
             map_names: name_servers(GroupId::MAP),
             group_names: layout.list_data_groups().map(name_servers).collect(),
             config,
@@ -70,8 +82,16 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
             shards,
             servers,
             hosts,
+            splits: 0,
             ignored_commands: 0,
             violations: Violations::only(&checks),
+        }
+    }
+
+    fn note_shard_starts(&mut self, map: &MapVersion) {
+        if map.totals.splits > self.splits {
+            self.splits = map.totals.splits;
+            self.shard_starts.borrow_mut().extend(map.shards.iter().map(|shard| shard.range.start));
         }
     }
 
@@ -154,6 +174,7 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
                 self.shards.on_store_event(at, *group, event, &mut self.violations);
             }
             Observation::Map(map) => {
+                self.note_shard_starts(map);
                 self.shards.earlier.record(node, &Report::MapChanged);
                 self.shards.on_map(at, map, &mut self.violations);
             }

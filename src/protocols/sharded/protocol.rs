@@ -109,17 +109,19 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
             + G::estimate_recovery_time(&config, hop, vote);
         elections + move_steps
     });
-    let layout = node.layout.clone();
+    let monitor = ShardedMonitor::<P::Map, G>::new(&node, servers, P::CHECKS);
+    let starts = monitor.shard_starts.clone();
+    let find_shard = move |key| starts.borrow().range(..=key).next_back().copied().unwrap_or(0);
     Simulation::<ShardedNode<P::Map, G>, _, _>::new(node.clone())
         .with_node_settings(scenario, |own| NodeConfig {
             config: Arc::new(read_config(scenario, own)),
             ..node.clone()
         })
         .with_clients(create_clients(scenario, &node))
-        .with_monitor(ShardedMonitor::<P::Map, G>::new(&node, servers, P::CHECKS))
+        .with_monitor(monitor)
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks((config.replicas.min(config.count_map_replicas()) - 1) / 2)
-        .with_shards("shard", move |key| layout.find_initial_shard(key))
+        .with_shards("shard from key", find_shard)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher)

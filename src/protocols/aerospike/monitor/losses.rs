@@ -31,7 +31,6 @@ pub(super) struct Losses {
     joined: HashTable<(NodeId, ClusterKey), u64>,
     released: HashTable<(NodeId, PartitionId), u64>,
     writes: BTreeMap<(PartitionId, u32), Vec<Write>>,
-    ancestry: Ancestry,
 }
 
 struct Write {
@@ -44,7 +43,6 @@ struct Write {
 impl Losses {
     pub(super) fn track(&mut self, layout: &Layout, node: NodeId, view: &NodeView, event: &Event) {
         self.step += 1;
-        self.ancestry.track(event);
         let mut release = |partition: &PartitionId| _ = self.released.insert((node, *partition), self.step);
         match *event {
             Event::ClusterChanged { cluster, .. } => _ = self.joined.insert((node, cluster), self.step),
@@ -126,44 +124,5 @@ impl Losses {
             }
         }
         Ok(())
-    }
-
-    pub(super) fn count_discarded_writes(&self) -> u64 {
-        let Ancestry { versions, heads, acknowledged } = &self.ancestry;
-        let count_kept = |(&key, head): (&u32, &Option<Record>)| {
-            let find = |record: Option<Record>| versions.get(&(key, record?));
-            std::iter::successors(find(*head), |(parent, _)| find(*parent))
-                .filter(|(_, is_acknowledged)| *is_acknowledged)
-                .count()
-        };
-        acknowledged - heads.iter().map(count_kept).sum::<usize>() as u64
-    }
-}
-
-/// The tree of the versions of each record. A merge keeps one branch, and discards the other branches.
-#[derive(Default)]
-struct Ancestry {
-    /// The parent of each version, and whether a master has acknowledged the version.
-    versions: HashTable<(u32, Record), (Option<Record>, bool)>,
-    /// The version that the latest transaction has read or written.
-    heads: BTreeMap<u32, Option<Record>>,
-    acknowledged: u64,
-}
-
-impl Ancestry {
-    fn track(&mut self, event: &Event) {
-        match *event {
-            Event::Read { key, record } => _ = self.heads.insert(key, record),
-            Event::Written { key, record, parent } => {
-                self.versions.get_or_insert_with((key, record), || (parent, false));
-                self.heads.insert(key, Some(record));
-            }
-            Event::Acknowledged { key, record, .. } => {
-                if let Some((_, is_acknowledged)) = self.versions.get_mut(&(key, record)) {
-                    self.acknowledged += u64::from(!std::mem::replace(is_acknowledged, true));
-                }
-            }
-            _ => {}
-        }
     }
 }

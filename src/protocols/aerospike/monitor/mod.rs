@@ -165,7 +165,6 @@ impl Monitor<Event> for AerospikeMonitor {
             ("rebalances", (self.clusters.len() as u64).saturating_sub(1)),
         ];
         counters.extend(self.counters.list(&self.nodes));
-        counters.push(("writes_discarded", self.losses.count_discarded_writes()));
         counters.push(("records_rolled_back", self.commits.rollbacks.count()));
         counters
     }
