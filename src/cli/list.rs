@@ -76,7 +76,7 @@ fn find_scenarios() -> BTreeMap<String, Option<PathBuf>> {
 /// If `path` is `None`, the scenario is shipped with the program.
 fn describe_scenario(specs: &[ProtocolSpec], name: String, path: Option<PathBuf>) -> (Value, Vec<String>) {
     let file = path.map(|path| path.to_string_lossy().into_owned());
-    match scenario_file::load_scenarios_of_argument(specs, file.as_deref().unwrap_or(&name), &[]) {
+    match scenario_file::read_scenarios_of_argument(specs, file.as_deref().unwrap_or(&name), &[]) {
         Ok(all) => {
             let description = all.into_iter().find_map(|(_, one)| one.description);
             let doc = escape_for_terminal(&description.unwrap_or_default());

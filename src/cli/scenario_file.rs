@@ -3,15 +3,16 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::path::{Component, Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex, PoisonError};
 
 use super::exit_code::format_name_suggestion;
-use super::{CommandError, Result};
+use super::{CommandError, EscapingWriter, Result};
+use crate::report::palette::{WARNING, style_text};
 use crate::scenario::{
-    Contestant, ContestantSelection, Diagnostics, Opened, ProtocolSpec, Reader, Scenario, Source,
-    find_name_within_two_edits,
+    Contestant, ContestantSelection, Diagnostics, LocatedError, Opened, ProtocolSpec, Reader, Scenario,
+    Source, find_name_within_two_edits,
 };
 
 /// The name of a scenario is its path in the folder `scenarios`, such as `raft/storm`.
@@ -27,8 +28,16 @@ pub(super) fn load_scenario(protocols: &[ProtocolSpec], argument: &str, set: &[S
 /// The files that a scenario refers to, by the names that it uses for them.
 pub(super) type ReferencedFiles = BTreeMap<String, Opened>;
 
-/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if the file has no contestants.
 pub(super) fn load_scenario_and_files(
+    protocols: &[ProtocolSpec],
+    argument: &str,
+    set: &[String],
+) -> Result<(Scenario, ReferencedFiles)> {
+    read_scenario_and_files(protocols, argument, set).inspect(|(scenario, _)| print_warnings(scenario))
+}
+
+/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if the file has no contestants.
+fn read_scenario_and_files(
     protocols: &[ProtocolSpec],
     argument: &str,
     set: &[String],
@@ -55,6 +64,19 @@ pub(super) fn load_selected_contestants(
     set: &[String],
     chosen: ContestantSelection,
 ) -> Result<Vec<Contestant>> {
+    let all = read_selected_contestants(protocols, file, set, chosen)?;
+    for contestant in &all {
+        print_warnings(&contestant.scenario);
+    }
+    Ok(all)
+}
+
+fn read_selected_contestants(
+    protocols: &[ProtocolSpec],
+    file: &str,
+    set: &[String],
+    chosen: ContestantSelection,
+) -> Result<Vec<Contestant>> {
     let reader = Reader::new(protocols).set(set).opener(&open_referenced_file);
     read_scenario(file, |source| reader.read_all(source, chosen))
 }
@@ -65,12 +87,42 @@ pub(super) fn load_scenarios_of_argument(
     argument: &str,
     set: &[String],
 ) -> Result<Vec<(String, Scenario)>> {
-    if argument.contains('#') {
-        return Ok(vec![(argument.to_owned(), load_scenario(protocols, argument, set)?)]);
+    let all = read_scenarios_of_argument(protocols, argument, set)?;
+    for (_, scenario) in &all {
+        print_warnings(scenario);
     }
-    let all = load_selected_contestants(protocols, argument, set, ContestantSelection::All)?;
+    Ok(all)
+}
+
+/// Like [`load_scenarios_of_argument`], but prints no warnings.
+pub(super) fn read_scenarios_of_argument(
+    protocols: &[ProtocolSpec],
+    argument: &str,
+    set: &[String],
+) -> Result<Vec<(String, Scenario)>> {
+    if argument.contains('#') {
+        return Ok(vec![(argument.to_owned(), read_scenario_and_files(protocols, argument, set)?.0)]);
+    }
+    let all = read_selected_contestants(protocols, argument, set, ContestantSelection::All)?;
     let named = |name: Option<String>| name.map_or(argument.to_owned(), |name| format!("{argument}#{name}"));
     Ok(all.into_iter().map(|Contestant { name, scenario }| (named(name), scenario)).collect())
+}
+
+/// Prints each warning once, although contestants share warnings, and a command can load a file several times.
+fn print_warnings(scenario: &Scenario) {
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
+
+    for line in scenario.warnings.iter().map(format_warning) {
+        if printed.insert(line.clone()) {
+            // A closed stderr must not stop the command.
+            let _ = writeln!(EscapingWriter::for_terminal(anstream::stderr()), "{line}");
+        }
+    }
+}
+
+pub(super) fn format_warning(LocatedError { path, line, column, message }: &LocatedError) -> String {
+    format!("{} {path}:{line}:{column}: {message}", style_text(WARNING, "warning:"))
 }
 
 fn read_scenario<T>(argument: &str, reader: impl FnOnce(Source<'_>) -> Result<T, Diagnostics>) -> Result<T> {

@@ -5,6 +5,8 @@ use clap::Args;
 use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
 use crate::report::Json;
 use crate::report::palette::{GOOD, style_text};
+use crate::report::summary_line::pluralize;
+use crate::scenario::{LocatedError, Scenario};
 
 /// Check scenario files and report all mistakes in them
 #[derive(Debug, Args)]
@@ -23,9 +25,16 @@ pub(super) struct ValidateArguments {
 pub(super) fn validate_scenarios(args: &ValidateArguments, session: &mut CommandContext) -> Result<()> {
     session.exit_code = ExitCode::Success;
     for file in &args.files {
-        let failure = scenario_file::load_scenarios_of_argument(session.protocols, file, &args.set).err();
+        let scenarios = scenario_file::read_scenarios_of_argument(session.protocols, file, &args.set);
+        let warnings = list_warnings(scenarios.as_deref().unwrap_or_default());
+        let failure = scenarios.err();
         if failure.is_some() {
             session.exit_code = ExitCode::Usage;
+        }
+        for warning in &warnings {
+            // The flush keeps the messages of stdout and stderr in order.
+            session.out.flush()?;
+            writeln!(session.err, "{}", scenario_file::format_warning(warning))?;
         }
         if args.json {
             let problems = failure.as_ref().map_or(Vec::new(), |failure| list_scenario_errors(file, failure));
@@ -33,12 +42,14 @@ pub(super) fn validate_scenarios(args: &ValidateArguments, session: &mut Command
                 ("file", file.as_str().into()),
                 ("valid", failure.is_none().into()),
                 ("problems", Json::List(problems)),
+                ("warnings", Json::List(warnings.iter().map(convert_problem_to_json).collect())),
             ]))?;
         } else if failure.is_none() {
-            writeln!(session.out, "{file}: {}", style_text(GOOD, "valid"))?;
+            let count = pluralize(warnings.len() as u64, "warning", "warnings");
+            let count = if warnings.is_empty() { String::new() } else { format!(" ({count})") };
+            writeln!(session.out, "{file}: {}{count}", style_text(GOOD, "valid"))?;
         }
         if let Some(failure) = failure {
-            // The flush keeps the messages of stdout and stderr in order.
             session.out.flush()?;
             failure.write_error_message(session.err, session.exit_code);
         }
@@ -46,17 +57,36 @@ pub(super) fn validate_scenarios(args: &ValidateArguments, session: &mut Command
     Ok(())
 }
 
+/// Lists a warning once, even if several contestants have it.
+fn list_warnings(scenarios: &[(String, Scenario)]) -> Vec<LocatedError> {
+    let mut warnings = Vec::new();
+    for warning in scenarios.iter().flat_map(|(_, scenario)| &scenario.warnings) {
+        if !warnings.contains(warning) {
+            warnings.push(warning.clone());
+        }
+    }
+    warnings
+}
+
 fn list_scenario_errors(file: &str, failure: &CommandError) -> Vec<Json> {
-    let problem = |path: &str, line: Option<usize>, column: Option<usize>, message: &str| {
-        let (line, column) = (("line", line.into()), ("column", column.into()));
-        Json::Object(vec![("path", path.into()), line, column, ("message", message.into())])
-    };
     match failure {
         CommandError::Scenario(diagnostics) => {
-            let problems = diagnostics.problems().into_iter();
-            problems.map(|one| problem(&one.path, Some(one.line), Some(one.column), &one.message)).collect()
+            diagnostics.problems().iter().map(convert_problem_to_json).collect()
         }
-        CommandError::Input(message) => vec![problem(file, None, None, message)],
+        CommandError::Input(message) => vec![create_problem_object(file, None, None, message)],
         CommandError::File(_) | CommandError::ClosedPipe | CommandError::Interrupted => Vec::new(),
     }
+}
+
+fn convert_problem_to_json(problem: &LocatedError) -> Json {
+    create_problem_object(&problem.path, Some(problem.line), Some(problem.column), &problem.message)
+}
+
+fn create_problem_object(path: &str, line: Option<usize>, column: Option<usize>, message: &str) -> Json {
+    Json::Object(vec![
+        ("path", path.into()),
+        ("line", line.into()),
+        ("column", column.into()),
+        ("message", message.into()),
+    ])
 }

@@ -11,6 +11,12 @@ macro_rules! planted_bugs {
             doc: $crate::base::keys::declare::strip_leading_space(concat!($($doc),+)),
         }),+];
 
+        impl From<Bug> for &'static str {
+            fn from(bug: Bug) -> Self {
+                BUGS[bug as usize].name
+            }
+        }
+
         #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
         pub struct $Bugs(u64);
 

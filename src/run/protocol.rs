@@ -94,7 +94,8 @@ impl Protocol {
         Protocol { spec: ProtocolSpec { survives: faults, ..self.spec }, ..self }
     }
 
-    /// Sets the function that finds conflicts between settings.
+    /// Sets the function that finds conflicts between settings. With [`ValidationContext::declare_effects`], the
+    /// function also declares when keys and planted bugs have no effect.
     #[must_use]
     pub const fn with_validation(
         self,

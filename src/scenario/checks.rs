@@ -1,8 +1,9 @@
 //! Declares and decodes the sections `[check]` and `[liveness]`.
 
+use super::NodeSettings;
 use super::decode::{DecodedTable, Decoder};
 use super::document::DecodedNetwork;
-use super::sections::{SWARM, YEAR};
+use super::sections::{EXPECT, SWARM, YEAR};
 use crate::base::keys::{
     KeyKind, KeyProblem, ScenarioItem, Section, SettingValue, format_exact_duration, settings,
 };
@@ -91,6 +92,7 @@ impl Decoder<'_> {
     pub(super) fn decode_check_section(
         &mut self,
         own: Option<&DecodedTable>,
+        node_settings: &[NodeSettings],
         until: Option<SimDuration>,
     ) -> (Vec<ConsistencyPromise>, bool, Vec<Measure>) {
         let table = self.decode_section(&CHECK, &[]);
@@ -103,10 +105,9 @@ impl Decoder<'_> {
         }
         let mut measures: Vec<_> = all.iter().flatten().filter_map(|name| Measure::from_name(name)).collect();
         measures.sort_unstable();
-        let default = self.protocol.zip(own).map(|(protocol, own)| (protocol.promises)(&own.settings));
         let mut levels: Vec<ConsistencyPromise> = match &written {
             Some(names) => names.iter().filter_map(|name| ConsistencyPromise::from_name(name)).collect(),
-            None => default.unwrap_or(super::LINEARIZABLE).to_vec(),
+            None => self.find_default_levels(own, node_settings, stops_at_violation),
         };
         levels.sort_unstable();
         let duration = self.top.settings.duration("duration");
@@ -125,6 +126,44 @@ impl Decoder<'_> {
             self.add_error(table.value_span("stop_at_violation"), "`stop_at_violation` has no effect", label);
         }
         (levels, stops_at_violation, measures)
+    }
+
+    /// Returns the levels that the protocol guarantees with the settings of every node.
+    fn find_default_levels(
+        &self,
+        own: Option<&DecodedTable>,
+        node_settings: &[NodeSettings],
+        stops_at_violation: bool,
+    ) -> Vec<ConsistencyPromise> {
+        let (Some(protocol), Some(own)) = (self.protocol, own) else { return super::LINEARIZABLE.to_vec() };
+        let common = (protocol.promises)(&own.settings);
+        let of_tables =
+            node_settings.iter().map(|table| (protocol.promises)(&table.merge_with(&own.settings)));
+        let all: Vec<&[ConsistencyPromise]> = of_tables.chain([common]).collect();
+
+        let is_guaranteed = |level: &ConsistencyPromise| {
+            all.iter().all(|levels| levels.iter().any(|promise| promise.implies_promise(*level)))
+        };
+        let mut levels = if common.iter().all(is_guaranteed) { common.to_vec() } else { all.concat() };
+        levels.retain(is_guaranteed);
+
+        // If the settings void the usual guarantee, a scenario can still ask for the violation of a level.
+        if levels.is_empty() || levels != common {
+            levels.extend(self.find_expected_level());
+            if stops_at_violation {
+                levels.extend(super::LINEARIZABLE);
+            }
+        }
+
+        levels.sort_unstable();
+        levels.dedup();
+        levels
+    }
+
+    fn find_expected_level(&self) -> Option<ConsistencyPromise> {
+        let check = self.root.get(EXPECT.name)?.get_ref().get("check")?.get_ref().as_str()?;
+        let mut levels = super::LINEARIZABLE.iter().chain(super::LINEARIZABLE_WRITES).copied();
+        levels.find(|level| level.find_check_name() == check)
     }
 
     pub(super) fn decode_liveness_section(

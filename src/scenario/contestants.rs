@@ -56,26 +56,31 @@ impl Reader<'_> {
         let start = sources.last_file().start;
         let (mut contestants, mut problems) = (Vec::new(), Vec::new());
         let (mut index, mut count) = (0, 1);
+        let mut warnings = Vec::new();
+        let mut has_rivals = false;
         while index < count {
             let mut name = None;
-            let (scenario, found) = self.decode_files(&mut sources, source.name.clone(), |root, problems| {
-                let (mut all, names) = select_compared_scenarios(root, selection, start, problems);
-                if let ContestantSelection::Named(name) = selection {
-                    match all.iter().position(|(known, _)| known == name) {
-                        Some(selected) => all.swap(0, selected),
-                        None => {
-                            let known: Vec<&str> = all.iter().map(|(known, _)| known.as_str()).collect();
-                            let span = start..start + name.len();
-                            problems.push(create_unknown_contestant_error(span, name, &known));
+            let (scenario, found, unused) =
+                self.decode_files(&mut sources, source.name.clone(), |root, problems| {
+                    let (mut all, names) = select_compared_scenarios(root, selection, start, problems);
+                    if let ContestantSelection::Named(name) = selection {
+                        has_rivals = all.len() > 1;
+                        match all.iter().position(|(known, _)| known == name) {
+                            Some(selected) => all.swap(0, selected),
+                            None => {
+                                let known: Vec<&str> = all.iter().map(|(known, _)| known.as_str()).collect();
+                                let span = start..start + name.len();
+                                problems.push(create_unknown_contestant_error(span, name, &known));
+                            }
                         }
+                    } else {
+                        count = all.len();
                     }
-                } else {
-                    count = all.len();
-                }
-                name = merge_contestant_into_scenario(root, all, index, ignored);
-                (names, name.clone())
-            });
+                    name = merge_contestant_into_scenario(root, all, index, ignored);
+                    (names, name.clone())
+                });
             problems.extend(found);
+            warnings.push(unused);
             contestants.extend(scenario.map(|mut scenario| {
                 scenario.name.extend(name.iter().flat_map(|name| ["/", name]));
                 Contestant { name, scenario }
@@ -83,6 +88,12 @@ impl Reader<'_> {
             index += 1;
         }
         if problems.is_empty() && contestants.len() == index {
+            for (contestant, own) in contestants.iter_mut().zip(&warnings) {
+                contestant.scenario.warnings = own.locate(&sources, &warnings);
+            }
+            if has_rivals {
+                self.remove_warnings_about_shared_settings(&source, &mut contestants[0]);
+            }
             return Ok(contestants);
         }
         // Each error is reported only once, although shared sections are decoded for each contestant.
@@ -92,6 +103,17 @@ impl Reader<'_> {
             seen.insert((file.path.clone(), problem.span.start - file.start, problem.title.clone()))
         });
         Err(Diagnostics::new(sources, problems))
+    }
+
+    /// A contestant that was not selected may need a setting at the top of the file.
+    fn remove_warnings_about_shared_settings(&self, source: &Source<'_>, selected: &mut Contestant) {
+        if selected.scenario.warnings.is_empty() {
+            return;
+        }
+        let all = self.read_all(source.clone(), ContestantSelection::All).unwrap_or_default();
+        if let Some(same) = all.into_iter().find(|contestant| contestant.name == selected.name) {
+            selected.scenario.warnings = same.scenario.warnings;
+        }
     }
 }
 

@@ -55,8 +55,11 @@ impl<'p> Decoder<'p> {
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
         let liveness = self.decode_liveness_section(own.as_ref(), &faults, swarm.is_some(), &network);
-        let (promises, stops_at_violation, measures) =
-            self.decode_check_section(own.as_ref(), clients.as_ref().and_then(|clients| clients.until));
+        let (promises, stops_at_violation, measures) = self.decode_check_section(
+            own.as_ref(),
+            &node_settings,
+            clients.as_ref().and_then(|clients| clients.until),
+        );
         let (expect, sometimes) = self.decode_expect_section(&promises);
         let (limits, warmup) = (self.decode_limits_section(), self.decode_warmup_time());
         self.check_random_faults_are_tolerated(&network, &disk_table);

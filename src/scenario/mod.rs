@@ -6,6 +6,7 @@
 //! 2. The module `syntax` parses and merges the files.
 //! 3. The modules `overrides` and `contestants` apply `--set` options and `[[contestant]]` tables.
 //! 4. The module `document` decodes all sections.
+//! 5. The module `warnings` finds the settings that cannot have an effect.
 
 mod checks;
 mod contestants;
@@ -13,6 +14,7 @@ mod csv;
 mod decode;
 mod diagnostics;
 mod document;
+mod effects;
 mod expectations;
 mod faults;
 mod latency;
@@ -22,12 +24,14 @@ mod presets;
 mod protocol;
 mod reader;
 mod roles;
+mod section_effects;
 pub mod sections;
 mod sources;
 mod syntax;
 #[cfg(test)]
 mod tests;
 mod topology;
+mod warnings;
 
 use std::borrow::Cow;
 use std::hash::Hasher;
@@ -38,6 +42,7 @@ pub use contestants::{Contestant, ContestantSelection};
 pub use decode::list_protocol_checks;
 pub(crate) use decode::{is_name_protocol_specific, list_valid_names, list_valid_names_with_docs};
 pub use diagnostics::{Diagnostic, Diagnostics, LocatedError, find_name_within_two_edits, find_similar_name};
+pub use effects::{EffectScope, Effects};
 pub use expectations::{ExpectationSettings, ExpectedEvent, ExpectedVerdict, OBSERVATIONS, RequiredEvent};
 pub use latency::{MAX_LATENCY, MAX_LATENCY_SHAPE};
 pub use node_settings::NodeSettings;

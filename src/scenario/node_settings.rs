@@ -29,7 +29,7 @@ pub struct NodeSettings {
     /// An empty list selects all nodes.
     pub nodes: Vec<NodeId>,
     pub since: SimTime,
-    changes: Settings,
+    pub(super) changes: Settings,
 }
 
 impl NodeSettings {

@@ -123,8 +123,11 @@ pub(super) fn add_preset(sources: &mut ScenarioFiles, overrides: &[String]) {
 
 impl Decoder<'_> {
     pub(super) fn is_set_by_preset(&self, table: &DecodedTable, key: &str) -> bool {
-        let Some(at) = table.values.get(key) else { return false };
-        let file = self.sources.file_at_offset(at.start);
+        table.values.get(key).is_some_and(|at| self.is_in_preset(at.start))
+    }
+
+    pub(super) fn is_in_preset(&self, offset: usize) -> bool {
+        let file = self.sources.file_at_offset(offset);
         let name = file.path.strip_prefix("preset ").filter(|_| file.extended_by.is_some());
         name.is_some_and(|name| NAMES.contains(&name))
     }

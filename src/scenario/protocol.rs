@@ -1,8 +1,8 @@
 //! The interface between protocols and the scenario reader.
 
-use super::Scenario;
 use super::decode::DecodedTable;
 use super::document::DecodedNetwork;
+use super::{EffectScope, Scenario};
 use crate::base::keys::{
     AdminCommand, AdminRequest, BugSwitch, CheckSpec, KeyKind, KeyProblem, Moment, Section, Settings,
     Variation, format_exact_duration,
@@ -24,7 +24,8 @@ pub struct ProtocolSpec {
     pub bugs: &'static [BugSwitch],
     /// Kinds of fault that the protocol tolerates, and that a scenario can contain without `[expect]`.
     pub survives: &'static [&'static str],
-    /// Returns all conflicts between settings of the protocol, and conflicts with other sections.
+    /// Returns all conflicts between settings of the protocol, and conflicts with other sections. The
+    /// result also contains the problems of [`ValidationContext::declare_effects`].
     pub validate: fn(&Settings, &ValidationContext<'_>) -> Vec<KeyProblem>,
     pub admin_commands: &'static [AdminCommand],
     /// Returns an error if an admin command can never have an effect.
@@ -74,6 +75,8 @@ pub struct ValidationContext<'a> {
     pub client_timeout: Option<SimDuration>,
     /// Time in which the cluster must recover from faults. `None` disables the check of the recovery time.
     pub max_recovery_time: Option<SimDuration>,
+    /// Set only while the reader collects warnings, see [`ValidationContext::declare_effects`].
+    pub effects: Option<EffectScope<'a>>,
 }
 
 /// A round trip consists of a message, a disk sync at the receiver, and the response.

@@ -7,6 +7,7 @@ use toml::de::DeTable;
 use super::decode::Decoder;
 use super::sources::{EXTENDS, ScenarioFiles};
 use super::syntax::{SyntaxErrors, merge_tables};
+use super::warnings::Warnings;
 use super::{Diagnostic, Diagnostics, ProtocolSpec, Scenario, contestants, overrides, presets};
 
 #[derive(Clone, Debug)]
@@ -57,7 +58,7 @@ impl<'a> Reader<'a> {
     pub fn read(&self, source: Source<'_>) -> Result<Scenario, Diagnostics> {
         let mut sources = self.load_files(&source)?;
         let mut contestants_at = None;
-        let (scenario, problems) = self.decode_files(&mut sources, source.name, |root, _| {
+        let (scenario, problems, warnings) = self.decode_files(&mut sources, source.name, |root, _| {
             contestants_at = root.remove_entry(contestants::KEY).map(|(key, _)| key.span());
             (BTreeSet::new(), None)
         });
@@ -67,7 +68,10 @@ impl<'a> Reader<'a> {
             let problem = Diagnostic::new(span, title, "expected one scenario").with_help(help);
             return Err(Diagnostics::new(sources, vec![problem]));
         }
-        scenario.filter(|_| problems.is_empty()).ok_or_else(|| Diagnostics::new(sources, problems))
+        match scenario.filter(|_| problems.is_empty()) {
+            Some(scenario) => Ok(Scenario { warnings: warnings.locate(&sources, &[]), ..scenario }),
+            None => Err(Diagnostics::new(sources, problems)),
+        }
     }
 
     pub(super) fn load_files(&self, source: &Source<'_>) -> Result<ScenarioFiles, Diagnostics> {
@@ -85,7 +89,7 @@ impl<'a> Reader<'a> {
         sources: &mut ScenarioFiles,
         name: String,
         select: impl FnOnce(&mut DeTable<'_>, &mut Vec<Diagnostic>) -> (BTreeSet<String>, Option<String>),
-    ) -> (Option<Scenario>, Vec<Diagnostic>) {
+    ) -> (Option<Scenario>, Vec<Diagnostic>, Warnings) {
         let base_count = sources.files[1..].iter().take_while(|file| file.extended_by.is_some()).count();
         let (files, others) = sources.files.split_at(1 + base_count);
         let set_values = &others[..self.overrides.len()];
@@ -109,12 +113,14 @@ impl<'a> Reader<'a> {
         (decoder.contestants, decoder.contestant, decoder.problems) = (names, contestant, problems);
         let scenario = decoder.decode_scenario(name);
         let scenario = scenario.map(|scenario| Scenario { overrides: self.overrides.to_vec(), ..scenario });
+        let valid = scenario.as_ref().filter(|_| decoder.problems.is_empty() && decoder.missing.is_empty());
+        let warnings = valid.map(|scenario| decoder.find_warnings(scenario)).unwrap_or_default();
         // If a base file is unreadable, the missing keys may be in that file.
         let missing = if sources.chain_error.is_none() { decoder.missing } else { Vec::new() };
         decoder.problems.extend(sources.chain_error.as_deref().cloned());
         let problems = syntax.merge_syntax_and_decoder_errors(decoder.problems, missing);
         let attachments = decoder.attachments;
         sources.files.extend(attachments);
-        (scenario, problems)
+        (scenario, problems, warnings)
     }
 }

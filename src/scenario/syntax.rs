@@ -10,6 +10,7 @@ use super::sources::SourceFile;
 use super::{Diagnostic, ProtocolSpec, SectionRepetition, list_sections, sections};
 use crate::base::keys::KeyKind;
 use crate::faults::{SECTION as FAULTS, list_schedulable_fault_kinds};
+use crate::workload::SECTION as CLIENTS;
 
 const MAX_WORD_LENGTH: usize = 40;
 
@@ -183,13 +184,28 @@ fn find_line_range(text: &str, at: usize) -> Span {
     start..end + 1
 }
 
-/// Merges sections key by key. Replaces lists, single values and `[expect]` as a whole.
+/// Each key of `[clients]`, with the keys that a scenario cannot contain beside it.
+const EXCLUSIVE_CLIENT_KEYS: [(&str, &[&str]); 4] = [
+    ("rate", &["think"]),
+    ("think", &["rate", "arrivals", "in_flight"]),
+    ("balance", &["ask"]),
+    ("ask", &["balance", "balance_decay"]),
+];
+
+/// Merges sections key by key. Replaces lists, single values and `[expect]` as a whole. A key of `upper` also
+/// replaces the keys of `base` that conflict with it.
 pub(super) fn merge_tables<'a>(mut base: DeTable<'a>, upper: DeTable<'a>) -> DeTable<'a> {
     for (name, mut value) in upper {
         // `insert` would keep the old position of an existing key, so remove the key first.
         let lower = base.remove(name.get_ref().as_ref()).map(Spanned::into_inner);
         let lower = lower.filter(|_| name.get_ref() != sections::EXPECT.name);
-        if let (Some(DeValue::Table(lower)), DeValue::Table(upper)) = (lower, value.get_mut()) {
+        if let (Some(DeValue::Table(mut lower)), DeValue::Table(upper)) = (lower, value.get_mut()) {
+            if name.get_ref() == CLIENTS.name {
+                let written = EXCLUSIVE_CLIENT_KEYS.iter().filter(|(key, _)| upper.contains_key(*key));
+                for conflicting in written.flat_map(|(_, others)| *others) {
+                    lower.remove(*conflicting);
+                }
+            }
             for (name, value) in lower {
                 upper.entry(name).or_insert(value);
             }

@@ -5,5 +5,6 @@ mod consistency_levels;
 mod during_run;
 mod liveness;
 mod liveness_check;
+mod proven_losses;
 mod stopped_clusters;
 mod timeouts;

@@ -71,7 +71,7 @@ fn summary_line_agrees_with_the_verdict() {
         (
             "unwritten.jsonl --durability",
             1,
-            "0 of 1 acknowledged write lost; dirty reads: 0; reads of unwritten values: 1.",
+            "Lost: at least 0 of 1 acknowledged write; dirty reads: at least 0; reads of unwritten values: 1.",
         ),
     ] {
         let checked = folder.atropos(&format!("check {arguments}")).with(code);

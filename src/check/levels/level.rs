@@ -99,6 +99,15 @@ impl ConsistencyPromise {
         ConsistencyPromise::all().find(|promise| promise.name() == name)
     }
 
+    /// True if every run that keeps this promise also keeps `other`.
+    pub fn implies_promise(self, other: ConsistencyPromise) -> bool {
+        match (self, other) {
+            (Self::Level(level), Self::Level(other)) => level.implies_level(other),
+            (Self::Level(Level::Linearizable), Self::LinearizableWrites | Self::Durability) => true,
+            _ => self == other,
+        }
+    }
+
     const fn name(self) -> &'static str {
         match self {
             ConsistencyPromise::Level(level) => level.name(),

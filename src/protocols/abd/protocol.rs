@@ -1,5 +1,6 @@
 //! Adds ABD to the list of protocols, and defines the clients of ABD.
 
+use super::config::Bug;
 use super::survivors::list_surviving_writes;
 use super::{Abd, AbdConfig, AbdRequest, AbdResponse, Message, config};
 use crate::base::keys::{KeyProblem, Settings};
@@ -8,7 +9,9 @@ use crate::check::ModelName;
 use crate::concat_slices;
 use crate::monitor::{Incarnation, RegisterMonitors, WriteLog};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{
+    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
+};
 use crate::workload::{Answer, Operation, Reply, Service, ServiceClient};
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
@@ -44,7 +47,15 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     // If the coordinator of a session is unavailable, the client cannot write until its operation times out.
     let client_timeout = around.client_timeout.unwrap_or_default() + SimDuration::from_secs(1);
     problems.extend(around.check_recovery_time(config.max_retry_interval().max(client_timeout)));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
+}
+
+fn declare_effects(config: &AbdConfig, effects: &mut Effects<'_>) {
+    effects.require(config.write_back, "`write_back` is already false", [Bug::ReadsWithoutWriteBack]);
+    effects.require(config.nodes > 1, "a single node sends no messages", ["resend_after"]);
+    effects.require_spare_disk(config.max_damaged_disks() > 0);
+    effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

@@ -4,9 +4,8 @@ use std::rc::Rc;
 
 use super::backup::FIRST_TOOL_PROCESS;
 use super::client::{AerospikeClient, MAX_FAILED_POLLS};
-use super::config::{self, Config, ReadModeSc};
-use super::layout::PartitionId;
-use super::layout::{Layout, Racks};
+use super::config::{self, Bug, Config, ReadModeSc};
+use super::layout::{Layout, PartitionId, Racks};
 use super::message::{Admin, MESSAGE_KINDS, STRAGGLERS};
 use super::monitor::{self, AerospikeMonitor};
 use super::node::Aerospike;
@@ -19,7 +18,9 @@ use crate::check::{CheckInput, ConsistencyPromise, ModelName, Register, Selected
 use crate::concat_slices;
 use crate::history::Value;
 use crate::run::{self, Measures, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{
+    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
+};
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::from_spec(
     ProtocolSpec {
@@ -83,7 +84,60 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     }
     let client_timeout = around.client_timeout.unwrap_or_default();
     problems.extend(around.check_recovery_time(estimate_recovery_time(&config, client_timeout)));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
+}
+
+fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
+    let consistency_bugs = [
+        Bug::IgnoresRoster,
+        Bug::TrustsPartialReplica,
+        Bug::TrustsUnflushedNode,
+        Bug::LongPauseBeatsRegime,
+        Bug::SkipsUnreplicatedRecord,
+        Bug::MigratesAsReplicated,
+        Bug::StaysReReplicating,
+        Bug::CountsSkewOfOrphans,
+        Bug::KeepsLostRegime,
+        Bug::TrustsEmptyDisk,
+        Bug::HandoverKeepsRegime,
+    ];
+    effects.require(
+        config.is_consistent(),
+        "this bug exists only in SC: set `mode = \"sc\"`",
+        consistency_bugs,
+    );
+    effects.require(
+        !config.commit_to_device,
+        "it needs `commit_to_device = false`",
+        [Bug::TrustsUnflushedNode],
+    );
+    effects.require(
+        config.delete_one_in > 0,
+        "clients delete nothing: set `delete_one_in`",
+        [Bug::DeletesWithoutTombstone],
+    );
+    effects.require_crash([Bug::TrustsUnflushedNode]);
+    effects.require_fault(&["replace", "lying_disk"], [Bug::TrustsEmptyDisk]);
+
+    let of_replicas = ["racks", "racks_from_topology", "commit_level", Bug::SkipsReplication.into()];
+    effects.require(
+        config.replication_factor > 1,
+        "a partition has one replica: raise `replication_factor`",
+        of_replicas,
+    );
+    let of_migrations = [
+        "migrate_threads",
+        "migrate_max_incoming",
+        "migrate_fill_delay",
+        "migrate_rate",
+        "record_size",
+        "cold_records",
+    ];
+    effects.require(config.nodes > 1, "a single node migrates nothing", of_migrations);
+
+    let routing = ["clients.ask", "clients.balance", "clients.balance_decay"];
+    effects.require(false, "clients send each request to the master of its partition", routing);
 }
 
 /// Nodes detect a failure, form small clusters, merge them, and repeat one failed round. Clients then update

@@ -1,7 +1,7 @@
 //! Adds ArangoDB to the list of protocols, and defines its clients.
 
 use super::admin::Admin;
-use super::config::{self, Config};
+use super::config::{self, Bug, Config};
 use super::hosts::Hosts;
 use super::message::{Request, Response};
 use super::monitor::ClusterMonitor;
@@ -10,11 +10,14 @@ use super::survivors::list_surviving_writes;
 use super::task::ClusterConfig;
 use crate::base::keys::{KeyProblem, Settings};
 use crate::base::{Seed, SimDuration};
+use crate::check::ConsistencyPromise;
 use crate::concat_slices;
 use crate::protocols::setting_problems::check_election_timeout;
 use crate::replication::estimate_election_time;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{
+    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
+};
 use crate::workload::{Operation, Reply, Service, ServiceClient};
 
 pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
@@ -29,9 +32,7 @@ pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
             validate: validate::<G>,
             admin_commands: Admin::COMMANDS,
             idle: Admin::find_command_problem,
-            promises: |settings| {
-                if settings.bool("fence_reads") == Some(true) { LINEARIZABLE } else { LINEARIZABLE_WRITES }
-            },
+            promises: list_promises,
             checks: concat_slices![ClusterMonitor::CHECKS, run::CHECKS],
             message_kinds: G::MESSAGE_KINDS,
             stragglers: &[
@@ -46,6 +47,15 @@ pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
             ],
         },
         run: run_cluster::<G>,
+    }
+}
+
+/// A failover to a secondary discards acknowledged writes, which clients may have read. No level survives that.
+fn list_promises(settings: &Settings) -> &'static [ConsistencyPromise] {
+    match Config::from_settings(settings, &[]) {
+        Config { secondaries: 1.., .. } => &[],
+        Config { fence_reads: true, .. } => LINEARIZABLE,
+        Config { fence_reads: false, .. } => LINEARIZABLE_WRITES,
     }
 }
 
@@ -68,7 +78,85 @@ fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -
         problems.extend(check_election_timeout("Agency leader", vote, timeout, 1));
     }
     problems.extend(around.check_recovery_time(config.usual_recovery_time()));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
+}
+
+fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
+    const MOVES: &[&str] = &["move-shard", "clean-out", "scale-dbservers"];
+    let has_secondaries = config.secondaries > 0;
+    let of_secondaries = [
+        "poll_interval",
+        "isolation_limit",
+        Bug::SecondarySkipsChanges.into(),
+        Bug::IsolatedPrimaryWrites.into(),
+    ];
+    effects.require(has_secondaries, "there are no secondaries: set `secondaries`", of_secondaries);
+    effects.require(
+        config.schedulers > 0,
+        "there is no scheduler: set `schedulers = 1`",
+        ["task_timeout", Bug::RefusesNewerVersion.into()],
+    );
+    effects.require_command(&["upgrade"], [Bug::RefusesNewerVersion]);
+    effects.require_command(&["restore"], ["allow_restore"]);
+    effects.require(config.agents > 1, "a single agent has no lagging peer", ["compaction_keep"]);
+
+    // A shard with one replica has a follower while it moves.
+    let follower_bugs = [
+        Bug::EmptyLeaderWipesFollowers,
+        Bug::SyncDelaysTakeover,
+        Bug::KeepsOldFollowingTerm,
+        Bug::SkipsSyncAfterRestart,
+        Bug::RefusesNewerVersion,
+        Bug::DropsFollowerAfterAnswer,
+        Bug::PromotesStaleFollower,
+    ];
+    let of_followers = follower_bugs.into_iter().map(Into::into).chain(["follower_timeout"]);
+    let has_followers = config.replication_factor > 1 || !has_secondaries && effects.may_send(MOVES);
+    effects.require(
+        has_followers,
+        "shards have no synchronous followers: raise `replication_factor`",
+        of_followers,
+    );
+    effects.require(
+        !has_secondaries,
+        "secondaries do not confirm the leadership of a primary",
+        ["fence_reads"],
+    );
+
+    let move_bugs = [Bug::ReclaimsResignedShard, Bug::ReportsOutdatedFollowers, Bug::RemovesWrongFollower];
+    effects.require(!has_secondaries, "shards cannot move in a cluster with secondaries", move_bugs);
+    effects.require_command(MOVES, move_bugs);
+    effects.require_fault(&["replace", "bit_rot"], [Bug::EmptyLeaderWipesFollowers]);
+    effects.require_spare_disk(config.max_damaged_disks() > 0);
+
+    let first_agent = config.coordinators;
+    let first_data_server = first_agent + config.agents;
+    let scheduler = config.nodes() - config.schedulers;
+    effects.apply_to_cluster([
+        "shards",
+        "active_dbservers",
+        "active_coordinators",
+        "replication_factor",
+        "write_concern",
+    ]);
+    effects.apply_to_role(
+        "agents",
+        first_agent..first_data_server,
+        ["first_grace", "compaction_step", "compaction_keep"],
+    );
+    effects.apply_to_role(
+        "DB servers and secondaries",
+        first_data_server..scheduler,
+        ["fence_reads", "follower_timeout", "poll_interval", "isolation_limit"],
+    );
+    effects.apply_to_role("schedulers", scheduler..config.nodes(), ["task_timeout"]);
+
+    // Every node derives the timeout of admin commands from these keys.
+    if !effects.may_inject(&["admin"]) && config.schedulers == 0 {
+        let timers = ["grace", "ok_threshold", "election_timeout_min", "election_timeout_max"];
+        effects.apply_to_role("agents", first_agent..first_data_server, timers);
+    }
 }
 
 fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

@@ -1,5 +1,6 @@
 //! Connects Multi-Paxos to scenarios and the simulator.
 
+use super::config::Bug;
 use super::{Message, MultiPaxos, MultiPaxosAdmin, MultiPaxosConfig, PREPARE_ROUND_BYTES, ReadMode, config};
 use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
@@ -10,7 +11,9 @@ use crate::protocols::setting_problems::{check_election_timeout, check_quorum_gr
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::{PaxosPhase, estimate_election_time};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{
+    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
+};
 use crate::workload::ServiceClient;
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
@@ -52,7 +55,33 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     problems.extend(around.check_recovery_time(config.max_election_timeout_after_back_off()));
     let timeout = ("election_timeout_min", config.election_timeout_min);
     problems.extend(check_run_duration(settings, around.duration, timeout, "no node can become leader"));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
+}
+
+fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
+    let has_leases = config.reads == ReadMode::Lease;
+    effects.require(
+        has_leases,
+        "leases need `reads = \"lease\"`",
+        ["drift_bound", Bug::LeaseIgnoresDrift.into()],
+    );
+
+    let confirms_reads = !matches!(config.reads, ReadMode::Slot | ReadMode::Stale);
+    effects.require(confirms_reads, "with these `reads`, no leader confirms a read", [Bug::ReadsUnconfirmed]);
+    let any_node_reads = config.reads == ReadMode::Stale;
+    effects.require_choice_of_node(any_node_reads, "only the leader serves requests: change `reads`");
+
+    effects.require_member_change(MultiPaxosAdmin::COMMANDS, [Bug::ConfiguresAtOnce]);
+    effects.require(config.alpha > 1, "`alpha` is already 1", [Bug::ConfiguresAtOnce]);
+    effects.require(config.nodes > 1, "a single node sends no messages", ["snapshot_chunk"]);
+
+    let has_spare_disks = config.quorums.max_failures(config.members as usize) > 0;
+    effects.require_spare_disk(has_spare_disks);
+    effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
+    effects.require_fault(&["bit_rot"], [Bug::IgnoresDamage]);
+    effects.require_fault(&["fail_sync", "full_disk"], [Bug::IgnoresFailedSync]);
+    effects.require_crash([Bug::PromiseNotPersisted]);
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

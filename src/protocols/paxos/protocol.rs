@@ -1,15 +1,17 @@
 //! Adds Paxos to the list of protocols, and defines the clients of Paxos.
 
+use super::config::Bug;
 use super::node::list_surviving_writes;
 use super::{Message, Paxos, PaxosConfig, PaxosRequest, PaxosResponse, VOTE_BYTES, config};
 use crate::base::keys::{KeyProblem, Settings};
 use crate::base::{Seed, SimDuration, SimTime};
-use crate::check::ModelName;
+use crate::check::{Measure, ModelName};
 use crate::concat_slices;
 use crate::monitor::SlotMonitors;
 use crate::protocols::setting_problems::check_quorum_grid;
+use crate::replication::QuorumSystem;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{LINEARIZABLE, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{Effects, LINEARIZABLE, ProtocolSpec, Scenario, ValidationContext};
 use crate::workload::{Answer, Operation, Reply, Service, ServiceClient};
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
@@ -41,7 +43,27 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         problems.extend(config.check_backoff(trip.total(), trip.find_key_with_longest_delay()));
     }
     problems.extend(around.check_recovery_time((config.backoff_max + config.resend_after) * 4));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
+}
+
+fn declare_effects(config: &PaxosConfig, effects: &mut Effects<'_>) {
+    let mix = ["clients.reads", "clients.writes", "clients.cas", "clients.readers"];
+    effects.require(false, "clients of Paxos only propose values", mix);
+    effects.require_choice_of_node(false, "a client of Paxos stays with one proposer");
+    let measures_outages = effects.scenario().measures.contains(&Measure::Outage);
+    effects.require(measures_outages, "durability and staleness need reads and writes", ["check.measure"]);
+
+    let has_grid = matches!(config.quorums, QuorumSystem::Grid { .. });
+    effects.require(!has_grid, "`grid_rows` defines the quorums", ["phase1_quorum", "phase2_quorum"]);
+    effects.apply_to_cluster(["fresh_after"]);
+
+    effects.require_crash([Bug::PromiseNotPersisted, Bug::ReusesBallots]);
+    let has_spare_disks = config.max_damaged_disks() > 0;
+    effects.require_spare_disk(has_spare_disks);
+    effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
+    effects.require_fault(&["bit_rot"], [Bug::IgnoresDamage]);
+    effects.require_fault(&["fail_sync", "full_disk"], [Bug::IgnoresFailedSync]);
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

@@ -1,6 +1,6 @@
 //! Adds primary/secondary replication to the list of protocols.
 
-use super::config::{self, Config, ReadMode, ReplicationMode};
+use super::config::{self, Bug, Config, ReadMode, ReplicationMode};
 use super::{Admin, ClusterConfig, PrimarySecondary, Replica, SupervisorProtocol};
 use crate::base::keys::{KeyProblem, Settings};
 use crate::base::{Seed, SimDuration};
@@ -10,7 +10,9 @@ use crate::protocols::kv_service::KvService;
 use crate::protocols::setting_problems::check_election_timeout;
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{
+    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
+};
 use crate::workload::ServiceClient;
 
 pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol + 'static>() -> Protocol {
@@ -61,8 +63,102 @@ fn validate<G: SupervisorProtocol>(settings: &Settings, around: &ValidationConte
     }
     problems.extend(around.check_recovery_time(config.usual_recovery_time()));
     problems.extend(config.check_run_length(settings, around.duration));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
 }
+
+fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
+    let has_in_sync_set = config.form == ReplicationMode::InSync;
+    let in_sync_bugs = [
+        Bug::ForgetsFollowers,
+        Bug::DropsLocally,
+        Bug::AcknowledgesBeforeDrop,
+        Bug::ReaddsBehind,
+        Bug::AbandonsDropped,
+        Bug::IgnoresMinimum,
+        Bug::StopsForGood,
+    ];
+    effects.require(has_in_sync_set, "there is no in-sync set: it needs `form = \"in-sync\"`", in_sync_bugs);
+    effects.require(config.min_in_sync > 1, "it needs a `min_in_sync` above 1", [Bug::IgnoresMinimum]);
+    effects.require(config.reads == ReadMode::Fenced, "it needs `reads = \"fenced\"`", [Bug::ReadsUnfenced]);
+
+    let has_supervisors = config.supervisors > 0;
+    let may_force_failover = effects.may_send(&["failover", "force-failover"]);
+    effects.require(
+        has_supervisors,
+        "there are no supervisors",
+        [Bug::FailsOverUnconditionally, Bug::SupervisesAtOnce],
+    );
+    effects.require(
+        has_supervisors || may_force_failover,
+        "without supervisors and admin commands, the primary never changes",
+        [
+            Bug::IgnoresRefusal,
+            Bug::CountsOldAcknowledgements,
+            Bug::TakesAnyone,
+            Bug::KeepsDivergentTail,
+            Bug::ComparesLengthOnly,
+            Bug::NoFencing,
+            Bug::ForgetsEpoch,
+        ],
+    );
+    let never_stops = "there is no in-sync set, and no fault sends `failover` or `force-failover`";
+    effects.require(has_in_sync_set || may_force_failover, never_stops, ["hard_stop"]);
+
+    let any_node_reads = matches!(config.reads, ReadMode::InSync | ReadMode::Any);
+    effects.require_choice_of_node(any_node_reads, "only the primary serves requests: change `reads`");
+    effects.require(
+        config.replicas > 1,
+        "there are no secondaries",
+        [
+            "max_in_flight",
+            "snapshot_chunk",
+            "follower_timeout",
+            "soft_lag",
+            "hard_lag",
+            "soft_stop",
+            "poll_min",
+            "poll_max",
+        ],
+    );
+    effects.require_crash([Bug::ForgetsFollowers]);
+    effects.require_spare_disk(config.max_damaged_disks() > 0);
+
+    effects.apply_to_role("supervisors", config.replicas..config.node_count(), SUPERVISOR_KEYS);
+    effects.apply_to_role("replicas", 0..config.replicas, REPLICA_KEYS);
+}
+
+const SUPERVISOR_KEYS: [&str; 6] = [
+    "supervision_interval",
+    "ok_threshold",
+    "grace",
+    "first_grace",
+    "supervisor_timeout_min",
+    "supervisor_timeout_max",
+];
+
+const REPLICA_KEYS: [&str; 20] = [
+    "transport",
+    "poll_min",
+    "poll_max",
+    "max_entries",
+    "max_in_flight",
+    "push_interval",
+    "ack_on",
+    "ack_timeout",
+    "fallback",
+    "follower_timeout",
+    "soft_lag",
+    "hard_lag",
+    "soft_stop",
+    "hard_stop",
+    "heartbeat_interval",
+    "snapshot_after",
+    "log_keep",
+    "snapshot_chunk",
+    "max_sessions",
+    "reads",
+];
 
 fn run_cluster<G: SupervisorProtocol + 'static>(
     scenario: &Scenario,

@@ -1,5 +1,6 @@
 //! Connects Raft to scenarios and the simulator.
 
+use super::config::{Bug, MembershipChangeMethod};
 use super::{Message, Raft, RaftAdmin, RaftConfig, ReadMode, VOTE_BYTES, config};
 use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
@@ -10,7 +11,9 @@ use crate::protocols::setting_problems::{check_election_timeout, check_run_durat
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::estimate_election_time;
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{
+    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
+};
 use crate::workload::ServiceClient;
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
@@ -51,7 +54,59 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     problems.extend(around.check_recovery_time(config.election_timeout_max * 4));
     let timeout = ("election_timeout_min", config.election_timeout_min);
     problems.extend(check_run_duration(settings, around.duration, timeout, "no leader can be elected"));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
+}
+
+fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
+    let has_leases = config.reads == ReadMode::Lease;
+    let lease_bugs = [Bug::LeaseIgnoresDrift, Bug::LeaseThroughTransfer];
+    effects.require(has_leases, "leases need `reads = \"lease\"`", ["drift_bound"]);
+    effects.require(has_leases, "leases need `reads = \"lease\"`", lease_bugs);
+    effects.require(!has_leases, "leases always turn it on", ["check_quorum"]);
+    effects.require(config.check_quorum, "it needs `check_quorum` or leases", [Bug::LeaseWithoutQuorum]);
+    effects.require(config.pre_vote, "it needs `pre_vote`", [Bug::KeepsLeaderAsPreCandidate]);
+    effects.require_command(&["transfer", "remove", "replace", "members"], [Bug::LeaseThroughTransfer]);
+
+    let confirms_reads = !matches!(config.reads, ReadMode::Log | ReadMode::Stale);
+    let unconfirmed = "with these `reads`, no leader confirms a read";
+    effects.require(confirms_reads, unconfirmed, [Bug::ReadsUnconfirmed, Bug::ReadsBeforeNoop]);
+    effects.require(
+        config.reads == ReadMode::Follower,
+        "it needs `reads = \"follower\"`",
+        [Bug::ReusesQuestions],
+    );
+    let any_node_reads = matches!(config.reads, ReadMode::Follower | ReadMode::Stale);
+    effects.require_choice_of_node(any_node_reads, "only the leader serves requests: change `reads`");
+
+    let joint_bugs = [Bug::JointCountsUnion, Bug::SnapshotForgetsJoint, Bug::LeavesJointRepeatedly];
+    let change_bugs = [
+        Bug::ChangesBeforeNoop,
+        Bug::ChangesWhileChanging,
+        Bug::KeepsTruncatedMembers,
+        Bug::LearnerCampaigns,
+        Bug::LearnerRefusesVote,
+    ];
+    effects.require_member_change(RaftAdmin::COMMANDS, ["membership", "activation"]);
+    effects.require_member_change(RaftAdmin::COMMANDS, change_bugs.into_iter().chain(joint_bugs));
+    let is_joint = config.change == MembershipChangeMethod::Joint;
+    effects.require(is_joint, "it needs `membership = \"joint\"`", joint_bugs);
+
+    let has_random_timeouts = config.election_timeout_min < config.election_timeout_max;
+    effects.require(has_random_timeouts, "the election timeouts are already equal", [Bug::FixedTimeout]);
+    let replication_keys = ["max_entries", "max_in_flight", "snapshot_chunk", "parallel_vote"];
+    effects.require(config.nodes > 1, "a single node sends no messages", replication_keys);
+
+    effects.require_crash([
+        Bug::VoteNotPersisted,
+        Bug::TermNotPersisted,
+        Bug::JoinsTailToSnapshot,
+        Bug::SkipsApplyingAtRestart,
+    ]);
+    effects.require_spare_disk(config.nodes > 2);
+    effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
+    effects.require_fault(&["bit_rot"], [Bug::IgnoresDamage]);
+    effects.require_fault(&["fail_sync", "full_disk"], [Bug::IgnoresFailedSync]);
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::admin::Admin;
 use super::client::{RoutedService, ShardedClient};
-use super::config::{self, GroupKind};
+use super::config::{self, Bug, GroupKind};
 use super::monitor::ShardedMonitor;
 use super::node::{NodeConfig, ShardedNode};
 use super::router::Router;
@@ -18,7 +18,9 @@ use crate::faults::ToleratedFaults;
 use crate::placement::Server;
 use crate::protocols::setting_problems::{check_election_timeout, check_run_duration};
 use crate::run::{Outcome, Protocol, Simulation, Watcher};
-use crate::scenario::{LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext};
+use crate::scenario::{
+    Effects, LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, Scenario, ValidationContext,
+};
 use crate::workload::{Ask, ServiceClient};
 
 const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
@@ -74,7 +76,68 @@ fn validate<P: GroupProtocols>(settings: &Settings, around: &ValidationContext<'
     problems.extend(around.check_recovery_time(config.election_timeout_max * 8 + config.move_timeout));
     let timeout = ("election_timeout_min", config.election_timeout_min);
     problems.extend(check_run_duration(settings, around.duration, timeout, "no leader can be elected"));
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
+}
+
+fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
+    const MOVES: &[&str] = &["move", "merge", "add-group", "remove-group"];
+    let move_bugs = [
+        Bug::ObeysOldMap,
+        Bug::ChecksOwnerOnArrival,
+        Bug::DropsSessions,
+        Bug::ReadsWhileFrozen,
+        Bug::FreezesOnlyLeader,
+        Bug::SnapshotForgetsFreeze,
+        Bug::RollbackIgnoresId,
+        Bug::IgnoresOverlap,
+        Bug::SkipsActivation,
+        Bug::AbandonsMove,
+        Bug::SplitsWhileMoving,
+    ];
+    let of_moves =
+        move_bugs.into_iter().map(Into::into).chain(["copy_batch", "move_timeout", "cleanup_delay"]);
+    effects.require(config.groups > 1, "with one group, no shard moves", of_moves.clone());
+    effects.require_command(MOVES, of_moves);
+    effects.require_command(&["add-group", "remove-group", "merge", "move"], ["max_moves"]);
+    effects.require_command(&["split"], [Bug::SplitsWhileMoving]);
+    effects.require_command(&["merge"], [Bug::MergesAcrossGroups]);
+
+    let scenario = effects.scenario();
+    let clients_balance = matches!(scenario.clients.ask, Ask::Balanced(_));
+    let chooses_replica = config.reads != ReadMode::Leader;
+    let no_choice = "without front ends, only the leader of a group serves requests: change `reads`";
+    effects.require_choice_of_node(chooses_replica || config.front_ends > 0, no_choice);
+    effects.require(
+        config.front_ends > 0,
+        "without front ends, clients route their own requests",
+        ["clients.ask"],
+    );
+    let is_replaced = "without front ends, `clients.balance` replaces it";
+    effects.require(config.front_ends > 0 || !clients_balance, is_replaced, ["balance", "balance_decay"]);
+    let balances = chooses_replica || clients_balance && config.front_ends > 0;
+    effects.require(balances, "no load balancer chooses a node: change `reads`", [Bug::StaleMetrics]);
+
+    effects.require(
+        scenario.network.topology.is_some(),
+        "the scenario has no `[topology]`",
+        [Bug::IgnoresZones],
+    );
+    effects.require_spare_disk(config.replicas > 2);
+
+    let server_keys = [
+        "weight",
+        "request_time",
+        "share_heartbeats",
+        "heartbeat_interval",
+        "election_timeout_max",
+        "snapshot_after",
+        "copy_batch",
+        "move_timeout",
+    ];
+    effects.apply_to_role("servers", config.front_ends..scenario.nodes, server_keys);
+    effects.apply_to_role("front ends", 0..config.front_ends, ["balance", "balance_decay"]);
+    effects.apply_at_start(["weight"]);
 }
 
 fn run_service<P: GroupProtocols>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

@@ -1,0 +1,161 @@
+//! Declares when the keys of the sections that all protocols share have an effect.
+
+use super::{Effects, LivenessSettings, ProtocolSpec, sections};
+use crate::base::Probability;
+use crate::network::topology::SECTION as TOPOLOGY;
+use crate::workload::SECTION as CLIENTS;
+
+pub(super) fn declare_effects_of_sections(effects: &mut Effects<'_>, protocol: &ProtocolSpec) {
+    declare_effects_of_clients(effects);
+    declare_effects_of_network(effects);
+    declare_effects_of_disks_and_clocks(effects);
+    declare_effects_of_checks(effects);
+    declare_effects_of_swarm(effects, protocol);
+}
+
+const MIX: [&str; 3] = ["clients.reads", "clients.writes", "clients.cas"];
+
+/// Protocols can use `keys` and `timeout` even without clients.
+const WORKLOAD: [&str; 11] = [
+    "clients.rate",
+    "clients.arrivals",
+    "clients.in_flight",
+    "clients.think",
+    "clients.skew",
+    "clients.readers",
+    "clients.read_back",
+    "clients.retry",
+    "clients.ask",
+    "clients.balance",
+    "clients.calm_share",
+];
+
+fn declare_effects_of_clients(effects: &mut Effects<'_>) {
+    let scenario = effects.scenario();
+    let clients = &scenario.clients;
+
+    effects.require(clients.clients > 0, "there are no clients", WORKLOAD.into_iter().chain(MIX));
+    effects.require(clients.readers < clients.clients, "all clients are `readers`", MIX);
+    effects.require(clients.keys > 1, "there is only one key", ["clients.skew"]);
+
+    let stops_in_time = clients.until.is_none_or(|until| until < scenario.duration);
+    let too_late = "the run ends before the clients stop: set `until` below `duration`";
+    effects.require(stops_in_time, too_late, ["clients.read_back"]);
+    effects.require(stops_in_time || stops_at_recovery(effects), too_late, ["clients.until"]);
+
+    let pauses = clients.open.is_none() && !clients.think.is_zero();
+    effects.require(
+        pauses,
+        "with `rate`, or a `think` of 0, clients skip no operations",
+        ["clients.calm_share"],
+    );
+
+    let asks_nearest = scenario.section_settings(&CLIENTS).text("ask").is_some_and(|ask| ask == "nearest");
+    let no_places = "no node is nearer than another: set `clients` in `[topology]`";
+    effects.require(!asks_nearest || has_client_places(effects), no_places, ["clients.ask"]);
+}
+
+fn has_client_places(effects: &Effects<'_>) -> bool {
+    effects.scenario().section_settings(&TOPOLOGY).has_key("clients")
+}
+
+fn stops_at_recovery(effects: &Effects<'_>) -> bool {
+    LivenessSettings::from_settings(&effects.scenario().section_settings(&sections::LIVENESS))
+        .stops_at_recovery
+}
+
+fn declare_effects_of_network(effects: &mut Effects<'_>) {
+    let network = &effects.scenario().network;
+    let is_possible = |chance: Probability| !chance.is_zero();
+
+    let reorders = network
+        .overrides
+        .iter()
+        .filter_map(|link| link.reorder)
+        .chain([network.links.reorder])
+        .any(is_possible);
+    effects.require(
+        reorders || effects.may_inject(&["reorder"]),
+        "no message is reordered: set `reorder`",
+        ["network.reorder_by", "network.link.reorder_by"],
+    );
+
+    let has_bursts = network
+        .overrides
+        .iter()
+        .filter_map(|link| link.burst_loss)
+        .chain([network.links.bursts.loss])
+        .any(is_possible);
+    effects.require(
+        has_bursts || effects.may_inject(&["burst_loss"]),
+        "no message is lost in a burst: set `burst_loss`",
+        [
+            "network.burst_every",
+            "network.burst_lasts",
+            "network.link.burst_every",
+            "network.link.burst_lasts",
+        ],
+    );
+
+    let has_places = "`[topology]` defines the latencies of all nodes and clients";
+    effects.require(!has_client_places(effects), has_places, ["network.latency"]);
+}
+
+fn declare_effects_of_disks_and_clocks(effects: &mut Effects<'_>) {
+    let scenario = effects.scenario();
+    let clock = &scenario.clock;
+
+    effects.require_crash(["disk.torn", "disk.bit_rot"]);
+    let has_unsynced_writes = !scenario.disk.sync.is_zero()
+        || scenario.swarm.is_some()
+        || effects.may_inject(&["stall_disk", "slow_disk", "lying_disk"]);
+    effects.require(
+        has_unsynced_writes,
+        "with a `sync` of 0, no write is in progress at a crash",
+        ["disk.torn"],
+    );
+
+    effects.require(clock.poll.is_some(), "clocks are never corrected: set `poll`", ["clock.poll_error"]);
+    let may_exceed_limit = clock.drift_most.is_none_or(|limit| clock.drift > limit)
+        || clock.poll.is_some()
+        || effects.may_inject(&["drift_clock"]);
+    let below_limit = "no clock drifts by more: raise `drift`, or add the fault `drift_clock`";
+    effects.require(may_exceed_limit, below_limit, ["clock.max_drift", "clock.drift_most"]);
+
+    let may_be_wrong = !clock.offset.is_zero()
+        || clock.drift > 0
+        || !clock.poll_error.is_zero()
+        || effects.may_inject(&["step_clock", "drift_clock", "stop_clock"]);
+    effects.require(may_be_wrong, "all clocks are exact: set `offset` or `drift`", ["clock.poll"]);
+}
+
+fn declare_effects_of_checks(effects: &mut Effects<'_>) {
+    let scenario = effects.scenario();
+
+    let no_history = "there are no clients, so the history is empty";
+    effects.require(scenario.clients.clients > 0, no_history, ["check.measure", "check.stop_at_violation"]);
+
+    let runs_to_end = "with `clients.until`, a run never ends early";
+    effects.require(scenario.clients.until.is_none(), runs_to_end, ["liveness.stop_at_recovery"]);
+    effects.require(scenario.nodes > 2, "a majority needs all nodes of this cluster", ["liveness.core"]);
+
+    let is_replaced = "the scenario overrides the latency for which it was set, so the default limit applies";
+    effects.require(scenario.liveness.within.is_some(), is_replaced, ["liveness.within"]);
+}
+
+fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) {
+    let has_swarm = effects.scenario().swarm.is_some();
+    let has_moments = protocol.list_moments().next().is_some();
+
+    let is_off = "swarm testing is off: set `chance` in `[swarm]` above 0";
+    let keys = ["swarm.strength", "swarm.kinds", "swarm.moments", "swarm.settings", "swarm.clients"];
+    effects.require(has_swarm, is_off, keys);
+    effects.require(has_swarm || !has_moments, is_off, ["moments"]);
+
+    effects.require(has_moments, "the protocol declares no critical moments", ["swarm.moments"]);
+    effects.require(
+        !protocol.varies.is_empty(),
+        "the protocol declares no settings to vary",
+        ["swarm.settings"],
+    );
+}

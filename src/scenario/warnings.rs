@@ -1,0 +1,287 @@
+//! Warns about the settings of a valid scenario that cannot have an effect.
+//!
+//! Protocols and sections declare their conditions with [`Effects`](super::Effects). This module finds the settings
+//! in the files. A key of a preset, and a key with its default value, cause no warning.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use toml::de::DeTable;
+
+use super::decode::{Decoder, Span, Value, decode_default_value};
+use super::effects::EffectScope;
+use super::section_effects::declare_effects_of_sections;
+use super::sources::ScenarioFiles;
+use super::{Diagnostic, Diagnostics, LocatedError, NodeSettings, Scenario, ValidationContext, sections};
+use crate::base::NodeId;
+use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
+use crate::network::{LINK_SECTION, LinkOverride};
+
+#[derive(Default)]
+pub(super) struct Warnings {
+    /// The setting and the reason, by their position. A setting has at most one warning.
+    by_offset: BTreeMap<usize, Diagnostic>,
+    /// The positions of all keys, tables and list elements without a warning.
+    effective: BTreeSet<usize>,
+}
+
+impl Warnings {
+    fn add(&mut self, span: Span, subject: &str, reason: &str) {
+        let warning = Diagnostic::new(span.clone(), format!("{subject} has no effect"), reason);
+        self.by_offset.entry(span.start).or_insert(warning);
+    }
+
+    /// Contestants share the settings at the top of their file, and one contestant can be enough to need them.
+    pub(super) fn locate(&self, sources: &ScenarioFiles, contestants: &[Warnings]) -> Vec<LocatedError> {
+        let is_needed = |offset| contestants.iter().any(|other| other.effective.contains(offset));
+        let kept = self.by_offset.iter().filter(|(offset, _)| !is_needed(offset));
+        let kept: Vec<Diagnostic> = kept.map(|(_, warning)| warning.clone()).collect();
+
+        if kept.is_empty() { Vec::new() } else { Diagnostics::new(sources.clone(), kept).problems() }
+    }
+
+    fn add_effective_keys(&mut self, table: &DeTable<'_>) {
+        for (key, value) in table {
+            self.add_effective_position(key.span().start, value);
+        }
+    }
+
+    fn add_effective_position(&mut self, offset: usize, value: &Value<'_>) {
+        if !self.by_offset.contains_key(&offset) {
+            self.effective.insert(offset);
+        }
+        if let Some(table) = value.get_ref().as_table() {
+            self.add_effective_keys(table);
+        }
+        for element in value.get_ref().as_array().into_iter().flatten() {
+            self.add_effective_position(element.span().start, element);
+        }
+    }
+}
+
+impl<'p> Decoder<'p> {
+    /// The decoder must have found no error.
+    pub(super) fn find_warnings(&self, scenario: &Scenario) -> Warnings {
+        let mut warnings = Warnings::default();
+        let Some(protocol) = self.protocol else { return warnings };
+
+        let effects = Some(EffectScope { scenario, table: None });
+        let context = ValidationContext { effects, ..ValidationContext::default() };
+        let mut problems = context.declare_effects(|effects| declare_effects_of_sections(effects, protocol));
+        problems.extend(self.find_unused_protocol_settings(scenario, None));
+        for problem in problems {
+            for span in self.locate_setting(scenario, problem.key) {
+                warnings.add(span, &format!("`{}`", problem.key), &problem.message);
+            }
+        }
+
+        self.warn_about_node_settings(scenario, &mut warnings);
+        self.warn_about_links(scenario, &mut warnings);
+        self.warn_about_swarm_faults(scenario, &mut warnings);
+
+        warnings.by_offset.retain(|offset, _| !self.is_in_preset(*offset));
+        warnings.add_effective_keys(self.root);
+        warnings
+    }
+
+    /// Returns the problems that all nodes have, with all values that swarm testing can choose.
+    fn find_unused_protocol_settings(
+        &self,
+        scenario: &Scenario,
+        table: Option<&NodeSettings>,
+    ) -> Vec<KeyProblem> {
+        let Some(protocol) = self.protocol else { return Vec::new() };
+        let effects = Some(EffectScope { scenario, table });
+        let context =
+            ValidationContext { nodes: Some(scenario.nodes), effects, ..ValidationContext::default() };
+        let validate = |settings: &Settings| (protocol.validate)(settings, &context);
+
+        let mut unused = validate(&scenario.protocol_settings);
+        unused.retain(|problem| {
+            let is_written = match table {
+                Some(table) => table.changes.has_key(problem.key),
+                None => !self.locate_setting(scenario, problem.key).is_empty(),
+            };
+            problem.has_no_effect && is_written
+        });
+        if unused.is_empty() {
+            return unused;
+        }
+
+        for common in list_varied_settings(scenario) {
+            let of_tables = scenario.node_settings.iter().map(|table| table.merge_with(&common));
+            for settings in of_tables.chain([common.clone()]) {
+                // Swarm testing discards values that conflict with the scenario.
+                let problems = validate(&settings);
+                if problems.iter().all(|problem| problem.has_no_effect) {
+                    unused.retain(|problem| problems.contains(problem));
+                }
+            }
+        }
+        unused
+    }
+
+    /// `name` is a planted bug, a key of the protocol, or a section and a key.
+    fn locate_setting(&self, scenario: &Scenario, name: &str) -> Vec<Span> {
+        if scenario.has_bug(name) {
+            return find_list_element(self.root.get("bugs"), name).into_iter().collect();
+        }
+
+        let (section, key) = name.rsplit_once('.').unwrap_or((&scenario.protocol, name));
+        let all = sections::list_sections(self.protocols);
+        let Some(entry) = all.iter().find(|entry| entry.section.name == section) else { return Vec::new() };
+        let declared = entry.section.keys.iter().find(|known| known.name == key);
+        let default = declared.and_then(decode_default_value);
+
+        let header = entry.header();
+        let decoded = scenario.tables.iter().filter(|table| table.header == header);
+        let tables = self.find_tables(&entry.section).into_iter().zip(decoded);
+        let changed = tables.filter(|(_, decoded)| {
+            let value = find_value(&decoded.settings, key);
+            if default.is_some() { value != default.as_ref() } else { !value.is_some_and(is_switched_off) }
+        });
+        changed.filter_map(|(table, _)| locate_key(table, key)).collect()
+    }
+
+    /// Returns the table of a section, or all its tables if the section repeats.
+    fn find_tables(&self, section: &Section) -> Vec<&'p Value<'p>> {
+        let mut path = section.name.split('.');
+        let outer = path.next().and_then(|name| self.root.get(name));
+        let value = path.fold(outer, |table, name| table?.get_ref().get(name));
+        let Some(value) = value else { return Vec::new() };
+
+        value.get_ref().as_array().map_or(vec![value], |tables| tables.iter().collect())
+    }
+
+    fn warn_about_node_settings(&self, scenario: &Scenario, warnings: &mut Warnings) {
+        const SUBJECT: &str = "this `[[node_settings]]` table";
+        let all = &scenario.node_settings;
+
+        for (index, (table, written)) in
+            all.iter().zip(self.find_tables(&sections::NODE_SETTINGS)).enumerate()
+        {
+            let list_nodes = |table: &NodeSettings| list_selected_nodes(&table.nodes, scenario.nodes);
+            let nodes = list_nodes(table);
+
+            let later = all[index + 1..].iter().filter(|later| later.since <= table.since);
+            if nodes.is_subset(&later.flat_map(list_nodes).collect()) {
+                let reason = "later tables select all its nodes, and a node uses only the last table";
+                warnings.add(written.span(), SUBJECT, reason);
+                continue;
+            }
+
+            let replaces_earlier =
+                all[..index].iter().any(|earlier| !list_nodes(earlier).is_disjoint(&nodes));
+            let is_varied =
+                |key| scenario.swarm.is_some() && !scenario.protocol_settings.is_set_by_scenario(key);
+            let is_common =
+                |(key, value)| find_value(&scenario.protocol_settings, key) == Some(value) && !is_varied(key);
+            if !replaces_earlier && table.changes.iter().all(is_common) {
+                let reason = format!("it sets no value that differs from `[{}]`", scenario.protocol);
+                warnings.add(written.span(), SUBJECT, &reason);
+                continue;
+            }
+
+            for problem in self.find_unused_protocol_settings(scenario, Some(table)) {
+                if let Some(span) = written.get_ref().get("set").and_then(|set| locate_key(set, problem.key))
+                {
+                    warnings.add(span, &format!("`{}`", problem.key), &problem.message);
+                }
+            }
+        }
+    }
+
+    fn warn_about_links(&self, scenario: &Scenario, warnings: &mut Warnings) {
+        let tables = self.find_tables(&LINK_SECTION);
+        let links = &scenario.network.overrides;
+        let includes = |outer: &[NodeId], inner: &[NodeId]| {
+            outer.is_empty()
+                || list_selected_nodes(inner, scenario.nodes).is_subset(&outer.iter().copied().collect())
+        };
+        let covers = |outer: &LinkOverride, inner: &LinkOverride| {
+            includes(&outer.from, &inner.from) && includes(&outer.to, &inner.to)
+        };
+
+        for (index, (link, table)) in links.iter().zip(&tables).enumerate() {
+            let names =
+                LINK_SECTION.keys.iter().map(|key| key.name).filter(|key| !["from", "to"].contains(key));
+            let keys: Vec<_> = names.filter_map(|key| Some((key, locate_key(table, key)?))).collect();
+            if keys.is_empty() {
+                warnings.add(table.span(), "this `[[network.link]]` table", "it only selects links");
+            }
+
+            let later = links.iter().zip(&tables).skip(index + 1);
+            let covering: Vec<_> = later.filter(|(later, _)| covers(later, link)).collect();
+            for (key, span) in keys {
+                if covering.iter().any(|(_, later)| locate_key(later, key).is_some()) {
+                    let subject = format!("`{}.{key}`", LINK_SECTION.name);
+                    warnings.add(span, &subject, "a later table sets it for all these links");
+                }
+            }
+        }
+    }
+
+    /// Faults at critical moments do not need a generator of random faults.
+    fn warn_about_swarm_faults(&self, scenario: &Scenario, warnings: &mut Warnings) {
+        let Some(swarm) = scenario.swarm.as_ref().filter(|swarm| swarm.settings.moment_chance.is_zero())
+        else {
+            return;
+        };
+        let kinds = self.root.get(sections::SWARM.name).and_then(|table| table.get_ref().get("kinds"));
+
+        for kind in swarm.kinds.iter().filter(|kind| !swarm.may_select_fault_kind(kind)) {
+            if let Some(span) = find_list_element(kinds, kind) {
+                let reason = "swarm testing cannot generate this fault for this protocol and number of nodes";
+                warnings.add(span, &format!("`{kind}`"), reason);
+            }
+        }
+    }
+}
+
+/// Lists the settings of the protocol's section, and these settings with each value of each variation.
+fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
+    let common = &scenario.protocol_settings;
+    let mut all = vec![common.clone()];
+
+    for variation in scenario.swarm.iter().flat_map(|swarm| swarm.variations) {
+        for value in variation.values {
+            let mut drawn = Settings::default();
+            value.store_value_in_settings(variation.key, &mut drawn);
+
+            let mut settings = common.clone();
+            for (key, value) in drawn.iter().filter(|(key, _)| !common.is_set_by_scenario(key)) {
+                settings.insert_setting(key, value.clone());
+            }
+            all.push(settings);
+        }
+    }
+    all
+}
+
+/// An empty list selects all nodes.
+fn list_selected_nodes(listed: &[NodeId], nodes: u32) -> BTreeSet<NodeId> {
+    if listed.is_empty() { (0..nodes).map(NodeId).collect() } else { listed.iter().copied().collect() }
+}
+
+fn find_value<'s>(settings: &'s Settings, key: &str) -> Option<&'s SettingValue> {
+    settings.iter().find(|(name, _)| *name == key).map(|(_, value)| value)
+}
+
+/// A key without a literal default can still ask for nothing.
+fn is_switched_off(value: &SettingValue) -> bool {
+    match value {
+        SettingValue::Bool(is_on) => !is_on,
+        SettingValue::Probability(chance) => chance.is_zero(),
+        _ => false,
+    }
+}
+
+fn locate_key(table: &Value<'_>, key: &str) -> Option<Span> {
+    table.get_ref().as_table()?.get_key_value(key).map(|(name, _)| name.span())
+}
+
+/// On the command line, a list with one element needs no brackets.
+fn find_list_element(list: Option<&Value<'_>>, name: &str) -> Option<Span> {
+    let list = list?;
+    let elements = list.get_ref().as_array().map_or(std::slice::from_ref(list), |elements| &elements[..]);
+    elements.iter().find(|element| element.get_ref().as_str() == Some(name)).map(Value::span)
+}

@@ -1,0 +1,168 @@
+//! What `atropos check` concludes from a history, and what it says that it did not check.
+
+use serde_json::Value;
+
+use crate::folder::Folder;
+
+/// Returns the output of `atropos check`, which must end with `code`.
+#[track_caller]
+fn check(history: &str, options: &str, code: i32) -> String {
+    let folder = Folder::new("evidence");
+    folder.write("history", history);
+    let ended = folder.atropos(&format!("check history {options}")).with(code);
+    ended.out + &ended.err
+}
+
+#[track_caller]
+fn check_as_json(history: &str, options: &str, code: i32) -> Value {
+    let output = check(history, &format!("{options} --json -q"), code);
+    serde_json::from_str(output.lines().next().unwrap()).unwrap()
+}
+
+/// Converts operations such as `write 1 ok 1`, separated by semicolons, to EDN. They run one by one.
+fn edn(operations: &str) -> String {
+    let convert = |(process, operation): (usize, &str)| {
+        let (f, rest) = operation.trim().split_once(' ').unwrap();
+        let kind = [" ok ", " fail ", " info "].into_iter().find(|kind| rest.contains(kind)).unwrap();
+        let (input, output) = rest.split_once(kind).unwrap();
+        let event =
+            |kind: &str, value| format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n");
+        event("invoke", input) + &event(kind.trim(), output)
+    };
+    operations.split(';').enumerate().map(convert).collect()
+}
+
+#[test]
+fn history_without_a_success_is_unknown() {
+    let history = edn("write 3 fail 3; read nil info nil");
+    for options in [
+        "",
+        "--verdict-only",
+        "--level causal",
+        "--level sequential",
+        "--strongest",
+        "--durability",
+        "--staleness",
+    ] {
+        let quiet = check(&history, &format!("{options} -q"), 3);
+        assert!(quiet.starts_with("verdict  unknown (no operation succeeded"), "{options}: {quiet}");
+        assert!(!check(&history, options, 3).contains("valid"), "{options}");
+        assert_eq!(check_as_json(&history, options, 3)["note"], "no operation succeeded", "{options}");
+    }
+    check(&edn("enqueue 1 info 1"), "--model fifo-queue", 3);
+}
+
+fn porcupine(output_of_second_put: &str, read: &str) -> String {
+    format!(
+        r#"[{{"ClientId":0,"Input":{{"Op":1,"Key":"door","Value":"open","Version":0}},"Call":100,"Output":{{"Value":"","Version":0,"Err":"OK"}},"Return":200}},
+        {{"ClientId":1,"Input":{{"Op":1,"Key":"door","Value":"shut","Version":0}},"Call":300,"Output":{{{output_of_second_put}}},"Return":400}},
+        {{"ClientId":0,"Input":{{"Op":0,"Key":"door","Value":"","Version":0}},"Call":500,"Output":{{"Value":"{read}","Version":1,"Err":"OK"}},"Return":600}}]"#
+    )
+}
+
+#[test]
+fn error_fields_of_porcupine_decide_the_outcome() {
+    for (output, if_unchanged, if_changed) in [
+        (r#""Err":"ErrVersion""#, 0, 1),
+        (r#""Ok":false"#, 0, 1),
+        (r#""Err":"ErrMaybe""#, 0, 0),
+        (r#""Error":"broken pipe""#, 0, 0),
+        (r#""Error":{},"Ok":false"#, 0, 0),
+        (r#""Error":null,"Ok":true"#, 1, 0),
+    ] {
+        check(&porcupine(output, "open"), "--model kv", if_unchanged);
+        check(&porcupine(output, "shut"), "--model kv", if_changed);
+    }
+
+    let text = check(&porcupine(r#""Err":"ErrVersion""#, "open"), "--model kv", 0);
+    assert!(text.contains("note: ignored the fields `Input.Version`, `Output.Version`\n"), "{text}");
+    assert!(
+        text.contains("note: `Err \"ErrVersion\"` is read as fail (no effect) in 1 operation\n"),
+        "{text}"
+    );
+
+    let missing_key = porcupine("", "").replace(r#""Version":1,"Err":"OK""#, r#""Err":"ErrNoKey""#);
+    check(&missing_key, "--model kv", 1);
+}
+
+#[test]
+fn impossible_get_of_porcupine_shows_its_output() {
+    let history = r#"[{"ClientId":0,"Input":{"Op":1,"Value":4},"Call":1,"Output":{"Value":0},"Return":2},
+        {"ClientId":1,"Input":{"Op":1,"Value":9},"Call":3,"Output":{"Value":0},"Return":4},
+        {"ClientId":0,"Input":{"Op":0,"Value":0},"Call":5,"Output":{"Value":4},"Return":6}]"#;
+    assert!(check(history, "--model kv", 1).contains("operation: get 4 by process 0"));
+}
+
+#[test]
+fn unchecked_nil_reads_are_counted_beside_the_verdict() {
+    let history = edn("read nil ok 0; write 6 ok 6; read nil ok nil");
+    assert_eq!(
+        check(&history, "--initial 0 -q", 0),
+        "verdict  valid (1 nil read not checked: if nil means no value, add --nil-reads absent)\n"
+    );
+    assert_eq!(check_as_json(&history, "--initial 0", 0)["unchecked_nil_reads"], 1);
+    assert_eq!(check_as_json(&history, "--initial 0 --nil-reads absent", 1)["unchecked_nil_reads"], 0);
+}
+
+#[test]
+fn reads_and_writes_can_be_lists_of_steps() {
+    let history =
+        edn("write [[:w 4 1]] ok [[:w 4 1]]; read [[:r 4 nil] [:r 5 nil]] ok [[:r 4 1] [:r 5 nil]]");
+    check(&history, "--model multi-register", 0);
+    check(&history.replace("[:r 4 1]", "[:r 4 2]"), "--model multi-register", 1);
+    assert!(check(&history, "--model register", 2).contains("--model multi-register"));
+    assert_eq!(check_as_json(&history, "--model multi-register --initial 0", 0)["unchecked_nil_reads"], 1);
+}
+
+#[test]
+fn cas_can_be_key_old_new() {
+    let updates = "write [:red :a] ok [:red :a]; cas [:red :a :b] ok [:red :a :b]";
+    check(&edn(&format!("{updates}; read [:red nil] ok [:red :b]; read [:blue nil] ok [:blue nil]")), "", 0);
+    check(&edn(&format!("{updates}; read [:red nil] ok [:red :a]")), "", 1);
+    check(&edn(&format!("{updates}; cas [:red :a :c] ok [:red :a :c]")), "", 1);
+}
+
+#[test]
+fn final_reads_of_a_counter_contain_all_adds() {
+    let with_reads = |reads: &str| edn(&format!("add 4 ok 4; add -3 ok -3; add 10 info 10; {reads}"));
+    for (reads, code, lost, unexpected) in [
+        ("read nil ok 0; read nil ok 1 :final? true", 0, 0, 0),
+        ("read nil ok 0; read nil ok 11", 0, 0, 0),
+        ("read nil ok -3", 1, 1, 0),
+        ("read nil ok -3 :final? true; read nil ok 1 :final? true", 1, 1, 0),
+        ("read nil ok 5", 1, 0, 1),
+        ("read nil ok 99", 1, 0, 1),
+        ("read nil info nil", 3, 0, 0),
+    ] {
+        let found = &check_as_json(&with_reads(reads), "--model counter --durability", code)["durability"];
+        assert_eq!(found["lost_at_least"], lost, "{reads}");
+        assert_eq!(found["unexpected"].as_array().unwrap().len(), unexpected, "{reads}");
+    }
+}
+
+#[test]
+fn rollback_that_later_writes_hide_is_a_loss() {
+    let folder = Folder::new("hidden-rollback");
+    folder.write(
+        "cut.toml",
+        "protocol = 'primary-secondary'\nduration = '70s'\nprimary-secondary.form = 'asynchronous'\n\
+         clients = { think = '50ms', until = '60s', read_back = true }\n\
+         faults = [{ kind = 'partition', isolate = 0, at = '10s', for = '30s' }]",
+    );
+    folder.atropos("run cut.toml --out out").with(1);
+
+    // 1307 writes are lost. On one of the five keys, a write is the first operation after the rollback.
+    let text = check(&folder.read("out/cut/0x0/history.jsonl"), "--durability", 1);
+    assert!(
+        text.contains("at least 1053 of 2574 acknowledged writes; dirty reads: at least 1049;"),
+        "{text}"
+    );
+}
+
+#[test]
+fn stale_last_read_of_a_running_workload_proves_no_loss() {
+    let stale = "write 1 ok 1; write 2 ok 2; read nil ok 1; read nil ok 2; write 3 ok 3; read nil ok 2";
+    check(&edn(stale), "--durability", 1);
+    let text = check(&edn(&format!("{stale}; write 4 ok 4")), "--durability", 3);
+    assert!(text.contains("Inconclusive: a last read misses a write, but may be stale"), "{text}");
+}
