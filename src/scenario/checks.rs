@@ -24,7 +24,8 @@ settings! {
     pub struct CheckSettings {
         /// Consistency levels that the client history must satisfy. Each level has its own check. The default
         /// level is the one that the protocol guarantees with its settings. If reads may be stale, the
-        /// default level is usually `linearizable-writes` instead of `linearizable`.
+        /// default level is usually `linearizable-writes` instead of `linearizable`. With `[[node_settings]]`,
+        /// the default level is the one that all nodes guarantee.
         pub levels: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::Level);
         /// If true, the run checks operations as they complete, and ends at the first violation. Failing runs
         /// then end sooner with the same verdict, but the check takes longer. By default, the history is
@@ -43,7 +44,7 @@ pub const LIVENESS: Section = Section {
     name: "liveness",
     doc: "After the last fault, every client must get a response before the time limit `within` expires. At \
           least one read and one write must also complete before the time limit expires. If the run ends \
-          before the time limit expires, the check passes with the message `not judged`. Without a quorum \
+          too early for that, it goes on without faults, outside its digest, history and figures. Without a quorum \
           of connected nodes, `liveness` expects no responses and passes.",
     keys: LivenessSettings::KEYS,
 };
@@ -56,9 +57,9 @@ settings! {
         /// Time limit for a response to every client after the end of all faults. The default time limit
         /// covers the protocol's recovery time, two requests to each node, and twenty round trips. For Raft,
         /// the recovery time is long enough for ten elections. If messages can be lost, the default time
-        /// limit includes time for retries. The default time limit is at least 5 s. Random disk faults,
-        /// message corruption, burst loss, or message loss above 5 % disable the liveness check, unless
-        /// `within` or `after` is set.
+        /// limit includes time for retries. The default time limit is at least 5 s. With random disk faults,
+        /// message corruption, burst loss, or message loss above 5 %, the time limit starts at the end of the
+        /// run, unless `within` or `after` is set.
         pub within: Option<SimDuration> = None, KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
         /// Time at which all faults end permanently. Links heal, nodes restart, and the simulator repairs
         /// disks and clocks. After all faults end, the network can delay messages, but does not lose them. By
@@ -203,13 +204,6 @@ impl Decoder<'_> {
             && let Some(problem) = explain_too_short_run(&settings, last_end, duration)
         {
             self.report_conflict(&problem, &[&table]);
-        }
-        let endless = faults.iter().find(|fault| end(fault).is_none());
-        if let (Some(_), None, Some(fault)) = (within, after, endless) {
-            let kind = fault.action.kind();
-            let cause = format!("the `{kind}` lasts to the end. Set `after` to clear all faults");
-            let message = format!("liveness cannot be checked: {cause}");
-            self.report_conflict(&KeyProblem::new("within", message), &[&table]);
         }
         let core = settings.core.unwrap_or_default();
         let healing = after.map(|after| Healing { at: SimTime::ZERO + after, core });

@@ -1,9 +1,8 @@
 //! Declares the conditions under which keys and planted bugs have an effect.
 
-use std::ops::Range;
-
 use super::diagnostics::format_alternatives;
 use super::{NodeSettings, Scenario, ValidationContext};
+use crate::base::NodeId;
 use crate::base::keys::{AdminCommand, KeyProblem};
 use crate::faults::Action;
 
@@ -89,6 +88,15 @@ impl<'a> Effects<'a> {
         self.require(self.may_crash(), "no node crashes: add a fault such as `crash`", settings);
     }
 
+    /// The planted `bugs` omit a disk write, which only a crash can reveal.
+    pub fn require_crash_after_omitted_write(
+        &mut self,
+        bugs: impl IntoIterator<Item = impl Into<&'static str>>,
+    ) {
+        let otherwise = "no node crashes, so it only saves a disk write: add a fault such as `crash`";
+        self.require(self.may_crash(), otherwise, bugs);
+    }
+
     /// `settings` have an effect only after one of the admin commands `names`.
     pub fn require_command(
         &mut self,
@@ -133,11 +141,11 @@ impl<'a> Effects<'a> {
     pub fn apply_to_role(
         &mut self,
         role: &str,
-        ids: Range<u32>,
+        ids: impl IntoIterator<Item = u32>,
         keys: impl IntoIterator<Item = &'static str>,
     ) {
         let nodes = self.scope.table.map_or(&[][..], |table| &table.nodes);
-        let selects_role = nodes.is_empty() || nodes.iter().any(|node| ids.contains(&node.0));
+        let selects_role = nodes.is_empty() || ids.into_iter().any(|id| nodes.contains(&NodeId(id)));
         self.require(selects_role, &format!("only {role} read it, and this table selects none"), keys);
     }
 

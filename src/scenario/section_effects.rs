@@ -121,12 +121,6 @@ fn declare_effects_of_disks_and_clocks(effects: &mut Effects<'_>) {
         || effects.may_inject(&["drift_clock"]);
     let below_limit = "no clock drifts by more: raise `drift`, or add the fault `drift_clock`";
     effects.require(may_exceed_limit, below_limit, ["clock.max_drift", "clock.drift_most"]);
-
-    let may_be_wrong = !clock.offset.is_zero()
-        || clock.drift > 0
-        || !clock.poll_error.is_zero()
-        || effects.may_inject(&["step_clock", "drift_clock", "stop_clock"]);
-    effects.require(may_be_wrong, "all clocks are exact: set `offset` or `drift`", ["clock.poll"]);
 }
 
 fn declare_effects_of_checks(effects: &mut Effects<'_>) {

@@ -140,7 +140,7 @@ fn error_values_of_failed_operations_are_not_parsed() {
     }
     let json = "[{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":2,\"time\":-1},\n\
         {\"process\":0,\"value\":5.5,\"type\":\"fail\",\"f\":\"write\",\"time\":1e400}]";
-    check(vec![row("error.json", json, &[("", 0, &["1 fail"])])]);
+    check(vec![row("error.json", json, &[("", 3, &["1 fail"])])]);
 }
 
 /// Logs that were edited in a word processor may contain other Unicode spaces.

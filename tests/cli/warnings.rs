@@ -90,7 +90,7 @@ const CONDITIONS: &[(&str, &str, &str)] = &[
         "faults=[{kind='admin',command='remove',target='leader',at='500ms'}]",
     ),
     ("raft", "bugs=['raft/lease-ignores-drift']", "swarm.chance=0.5"),
-    ("raft", "bugs=['raft/vote-not-persisted']", CRASH),
+    ("raft", "bugs=['raft/skips-applying-at-restart']", CRASH),
     ("raft", "clients.balance='round-robin'", "raft.reads='follower'"),
     ("raft", "clients.skew=2.0\nclients.keys=1", ""),
     ("raft", "network.reorder_by='50ms'", "network.reorder=0.1"),

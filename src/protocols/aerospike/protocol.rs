@@ -95,12 +95,10 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         Bug::TrustsUnflushedNode,
         Bug::LongPauseBeatsRegime,
         Bug::SkipsUnreplicatedRecord,
-        Bug::MigratesAsReplicated,
         Bug::StaysReReplicating,
         Bug::CountsSkewOfOrphans,
         Bug::KeepsLostRegime,
         Bug::TrustsEmptyDisk,
-        Bug::HandoverKeepsRegime,
     ];
     effects.require(
         config.is_consistent(),
@@ -120,7 +118,13 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require_crash([Bug::TrustsUnflushedNode]);
     effects.require_fault(&["replace", "lying_disk"], [Bug::TrustsEmptyDisk]);
 
-    let of_replicas = ["racks", "racks_from_topology", "commit_level", Bug::SkipsReplication.into()];
+    let of_replicas = [
+        "racks",
+        "racks_from_topology",
+        "commit_level",
+        Bug::SkipsReplication.into(),
+        Bug::FailsWriteInDoubt.into(),
+    ];
     effects.require(
         config.replication_factor > 1,
         "a partition has one replica: raise `replication_factor`",
@@ -135,6 +139,17 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "cold_records",
     ];
     effects.require(config.nodes > 1, "a single node migrates nothing", of_migrations);
+
+    let clock = effects.scenario().clock;
+    let has_skew = !clock.offset.is_zero()
+        || clock.drift > 0
+        || !clock.poll_error.is_zero()
+        || effects.may_inject(&["step_clock", "drift_clock", "stop_clock", "pause"]);
+    effects.require(
+        has_skew,
+        "all clocks are exact: add a fault such as `step_clock`",
+        [Bug::StaysReReplicating],
+    );
 
     let routing = ["clients.ask", "clients.balance", "clients.balance_decay"];
     effects.require(false, "clients send each request to the master of its partition", routing);

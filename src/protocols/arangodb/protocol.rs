@@ -120,7 +120,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     );
     effects.require(
         !has_secondaries,
-        "secondaries do not confirm the leadership of a primary",
+        "secondaries do not confirm the leadership of a primary, so it only delays reads",
         ["fence_reads"],
     );
 
@@ -151,10 +151,13 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         ["fence_reads", "follower_timeout", "poll_interval", "isolation_limit"],
     );
     effects.apply_to_role("schedulers", scheduler..config.nodes(), ["task_timeout"]);
+    effects.apply_to_role("coordinators and agents", 0..first_data_server, ["prompt_handover"]);
+    let supervisors = (first_agent..first_data_server).chain(scheduler..config.nodes());
+    effects.apply_to_role("agents and schedulers", supervisors, ["ok_threshold", "supervision_interval"]);
 
     // Every node derives the timeout of admin commands from these keys.
-    if !effects.may_inject(&["admin"]) && config.schedulers == 0 {
-        let timers = ["grace", "ok_threshold", "election_timeout_min", "election_timeout_max"];
+    if !effects.may_inject(&["admin"]) {
+        let timers = ["grace", "election_timeout_min", "election_timeout_max"];
         effects.apply_to_role("agents", first_agent..first_data_server, timers);
     }
 }

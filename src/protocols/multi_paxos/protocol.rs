@@ -81,7 +81,7 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
     effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
     effects.require_fault(&["bit_rot"], [Bug::IgnoresDamage]);
     effects.require_fault(&["fail_sync", "full_disk"], [Bug::IgnoresFailedSync]);
-    effects.require_crash([Bug::PromiseNotPersisted]);
+    effects.require_crash_after_omitted_write([Bug::PromiseNotPersisted]);
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {

@@ -58,7 +58,7 @@ fn declare_effects(config: &PaxosConfig, effects: &mut Effects<'_>) {
     effects.require(!has_grid, "`grid_rows` defines the quorums", ["phase1_quorum", "phase2_quorum"]);
     effects.apply_to_cluster(["fresh_after"]);
 
-    effects.require_crash([Bug::PromiseNotPersisted, Bug::ReusesBallots]);
+    effects.require_crash_after_omitted_write([Bug::PromiseNotPersisted]);
     let has_spare_disks = config.max_damaged_disks() > 0;
     effects.require_spare_disk(has_spare_disks);
     effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);

@@ -99,7 +99,6 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
             Bug::KeepsDivergentTail,
             Bug::ComparesLengthOnly,
             Bug::NoFencing,
-            Bug::ForgetsEpoch,
         ],
     );
     let never_stops = "there is no in-sync set, and no fault sends `failover` or `force-failover`";
@@ -121,6 +120,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
             "poll_max",
         ],
     );
+    effects.require_crash_after_omitted_write([Bug::ForgetsEpoch]);
     effects.require_crash([Bug::ForgetsFollowers]);
     effects.require_spare_disk(config.max_damaged_disks() > 0);
 

@@ -97,12 +97,8 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
     let replication_keys = ["max_entries", "max_in_flight", "snapshot_chunk", "parallel_vote"];
     effects.require(config.nodes > 1, "a single node sends no messages", replication_keys);
 
-    effects.require_crash([
-        Bug::VoteNotPersisted,
-        Bug::TermNotPersisted,
-        Bug::JoinsTailToSnapshot,
-        Bug::SkipsApplyingAtRestart,
-    ]);
+    effects.require_crash_after_omitted_write([Bug::VoteNotPersisted, Bug::TermNotPersisted]);
+    effects.require_crash([Bug::JoinsTailToSnapshot, Bug::SkipsApplyingAtRestart]);
     effects.require_spare_disk(config.nodes > 2);
     effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
     effects.require_fault(&["bit_rot"], [Bug::IgnoresDamage]);

@@ -15,6 +15,7 @@ use crate::balancing::Balancer;
 use crate::base::keys::{CheckSpec, KeyProblem, Settings};
 use crate::base::{NodeId, Seed, SimTime};
 use crate::faults::ToleratedFaults;
+use crate::placement::PlacementMethod;
 use crate::placement::Server;
 use crate::protocols::setting_problems::{check_election_timeout, check_run_duration};
 use crate::run::{Outcome, Protocol, Simulation, Watcher};
@@ -106,8 +107,6 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     let scenario = effects.scenario();
     let clients_balance = matches!(scenario.clients.ask, Ask::Balanced(_));
     let chooses_replica = config.reads != ReadMode::Leader;
-    let no_choice = "without front ends, only the leader of a group serves requests: change `reads`";
-    effects.require_choice_of_node(chooses_replica || config.front_ends > 0, no_choice);
     effects.require(
         config.front_ends > 0,
         "without front ends, clients route their own requests",
@@ -123,6 +122,15 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "the scenario has no `[topology]`",
         [Bug::IgnoresZones],
     );
+    let confirms_reads = config.group == GroupKind::Raft && config.reads != ReadMode::Stale;
+    effects.require(confirms_reads, "it needs Raft groups that confirm reads", [Bug::ReadsBeforeNoop]);
+    let has_ring = config.placement == PlacementMethod::ConsistentHashing;
+    let may_differ = has_ring || !scenario.node_settings.is_empty();
+    effects.require(
+        may_differ,
+        "all servers have the same weight: set it in `[[node_settings]]`",
+        ["weight"],
+    );
     effects.require_spare_disk(config.replicas > 2);
 
     let server_keys = [
@@ -130,6 +138,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "request_time",
         "share_heartbeats",
         "heartbeat_interval",
+        "election_timeout_min",
         "election_timeout_max",
         "snapshot_after",
         "copy_batch",
