@@ -10,10 +10,10 @@ use clap::Args;
 use super::history_file::{HistoryFile, suggest_initial_value, suggest_models};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::check::{
-    ConsistencyReport, Durability, Level, LevelResult, ModelName, NamedModel, NilReads, SelectedModel,
-    Specification, Staleness, Verbosity, Verdict,
+    CheckInput, ConsistencyReport, Durability, Level, LevelResult, ModelName, NamedModel, NilReads,
+    SelectedModel, Specification, Staleness, Verbosity, Verdict,
 };
-use crate::history::{History, HistoryError, KeyDetection, Value};
+use crate::history::{History, HistoryError, HistoryOperation, KeyDetection, Value};
 use crate::report::FileBatch;
 use crate::report::history_check::HistoryCheckResults;
 use crate::report::summary_line::pluralize;
@@ -67,6 +67,21 @@ pub(super) struct CheckArguments {
     memory: u64,
 }
 
+impl CheckArguments {
+    fn has_analysis(&self) -> bool {
+        self.staleness || self.durability
+    }
+
+    /// Returns `None` for the plain check of linearizability, and for an analysis without a level.
+    fn choose_question(&self) -> Option<RequestedConsistency> {
+        match self.level {
+            _ if self.strongest => Some(RequestedConsistency::Strongest),
+            Some(Level::Linearizable) if !self.has_analysis() => None,
+            level => level.map(RequestedConsistency::Level),
+        }
+    }
+}
+
 fn parse_seconds(text: &str) -> Result<f64, String> {
     let seconds = text.parse().ok().filter(|seconds: &f64| seconds.is_finite() && *seconds >= 0.0);
     seconds.ok_or_else(|| "expected a number of seconds such as 10 or 0.5".to_owned())
@@ -112,10 +127,9 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
     let specification = || model.specification.as_ref().map_err(String::clone);
     let history = args.source.read(KeyDetection::Recognised)?;
     let operations = history.operations().map_err(invalid)?;
-    if let Some(read) = specification().ok().and_then(|model| model.find_read_with_steps(&operations)) {
-        let message = "this read is a list of steps [f register value]: check it with --model multi-register";
-        return Err(invalid(history.create_error_at(read.invoked, message.to_owned())));
-    }
+    specification()
+        .map_or(Ok(()), |model| reject_reads_with_steps(model, &history, &operations))
+        .map_err(invalid)?;
     let mut remarks = args.source.list_parser_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
     session.interrupt.listen_for_signals()?;
@@ -132,24 +146,16 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
             }
             invalid(error)
         })?;
-    let has_analysis = args.staleness || args.durability;
-    let question = match args.level {
-        _ if args.strongest => Some(RequestedConsistency::Strongest),
-        Some(Level::Linearizable) if !has_analysis => None,
-        level => level.map(RequestedConsistency::Level),
-    };
+    let question = args.choose_question();
     let check = |asked| -> Result<_> {
-        Ok(sweep::check_consistency(&case, specification()?, asked, threads, &limits, interrupt)?)
+        let mut levels =
+            sweep::check_consistency(&case, specification()?, asked, threads, &limits, interrupt)?;
+        require_evidence_for_levels(&mut levels.ladder, &case);
+        Ok(levels)
     };
-    let mut levels = question.map(check).transpose()?;
-    if let (Some(levels), Some(why)) = (&mut levels, case.explain_missing_evidence())
-        && levels.ladder.level_results().iter().all(|result| result.verdict != Verdict::Invalid)
-    {
-        levels.ladder = ConsistencyReport::new_with_unknown_verdicts(why);
-        levels.report = None;
-    }
+    let levels = question.map(check).transpose()?;
     let mut report = None;
-    if question.is_none() && !has_analysis {
+    if question.is_none() && !args.has_analysis() {
         let wanted = if args.verdict_only { Verbosity::Verdict } else { Verbosity::Explanation };
         let found = sweep::check_history(&case, wanted, threads, &limits, interrupt)?;
         let report = report.insert(case.require_evidence(found));
@@ -187,6 +193,23 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
     };
     args.html.iter().try_for_each(|path| write_page(path, &history, &results, session))?;
     write_results(&results, nil_reads_note, args.json, session)
+}
+
+fn reject_reads_with_steps(
+    specification: &Specification,
+    history: &History,
+    operations: &[HistoryOperation],
+) -> Result<(), HistoryError> {
+    let Some(read) = specification.find_read_with_steps(operations) else { return Ok(()) };
+    let message = "this read is a list of steps [f register value]: check it with --model multi-register";
+    Err(history.create_error_at(read.invoked, message.to_owned()))
+}
+
+fn require_evidence_for_levels(ladder: &mut ConsistencyReport, case: &CheckInput) {
+    let has_violation = ladder.level_results().iter().any(|result| result.verdict == Verdict::Invalid);
+    if let Some(why) = case.explain_missing_evidence().filter(|_| !has_violation) {
+        *ladder = ConsistencyReport::new_with_unknown_verdicts(why);
+    }
 }
 
 fn describe_nil_reads(unchecked: u64, specification: &Specification) -> Option<String> {

@@ -46,8 +46,7 @@ impl<'p> Decoder<'p> {
         let links = list_tables_for_all_links(&network, nodes);
         let tables = [&links[..], &[&disk_table, &node, &placement.table]].concat();
         let own = self.decode_protocol_section(&context, &tables);
-        let conflict = clients.as_ref().and_then(|clients| context.find_client_setting_conflict(clients));
-        if let Some(problem) = conflict {
+        if let Some(problem) = clients.as_ref().and_then(|one| context.find_client_setting_conflict(one)) {
             self.report_conflict(&problem, &[&[&clients_table, &network.table], &tables[..]].concat());
         }
         let rest = [(DISK, &disk_table), (CLOCK, &clock), (sections::NODE, &node), (CLIENTS, &clients_table)];
@@ -55,15 +54,12 @@ impl<'p> Decoder<'p> {
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
         let liveness = self.decode_liveness_section(own.as_ref(), &faults, swarm.is_some(), &network);
-        let (promises, stops_at_violation, measures) = self.decode_check_section(
-            own.as_ref(),
-            &node_settings,
-            clients.as_ref().and_then(|clients| clients.until),
-        );
+        let until = clients.as_ref().and_then(|clients| clients.until);
+        let (promises, stops_at_violation, measures) =
+            self.decode_check_section(own.as_ref(), &node_settings, until);
         let (expect, sometimes) = self.decode_expect_section(&promises);
         let (limits, warmup) = (self.decode_limits_section(), self.decode_warmup_time());
-        self.check_random_faults_are_tolerated(&network, &disk_table);
-        self.require_bandwidth_for_buffer(&network);
+        self.check_links_and_disks(&network, &disk_table);
         let ForkedSeed { seed, forks } = self.top.settings.seed("seed")?;
         Some(Scenario {
             name,
@@ -256,6 +252,11 @@ impl<'p> Decoder<'p> {
         let tables = [&[&own], tables].concat();
         problems.iter().for_each(|problem| self.report_conflict(problem, &tables));
         problems.is_empty().then_some(own)
+    }
+
+    fn check_links_and_disks(&mut self, network: &DecodedNetwork, disk: &DecodedTable) {
+        self.check_random_faults_are_tolerated(network, disk);
+        self.require_bandwidth_for_buffer(network);
     }
 
     fn check_random_faults_are_tolerated(&mut self, network: &DecodedNetwork, disk: &DecodedTable) {

@@ -92,7 +92,6 @@ pub(crate) const ACCEPTED_BY_SCHEMA: &[&str] = &[
     "type-count-fraction.toml",
     "type-text.toml",
     "liveness-core-alone.toml",
-    "liveness-never.toml",
     "liveness-too-late.toml",
     "promises-at-odds.toml",
     "clients-in-flight-one-by-one.toml",

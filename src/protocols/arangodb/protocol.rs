@@ -79,6 +79,7 @@ fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -
     }
     problems.extend(around.check_recovery_time(config.usual_recovery_time()));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
+    problems.extend(around.declare_effects(|effects| declare_scopes_of_keys(&config, effects)));
     problems
 }
 
@@ -129,7 +130,9 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require_command(MOVES, move_bugs);
     effects.require_fault(&["replace", "bit_rot"], [Bug::EmptyLeaderWipesFollowers]);
     effects.require_spare_disk(config.max_damaged_disks() > 0);
+}
 
+fn declare_scopes_of_keys(config: &Config, effects: &mut Effects<'_>) {
     let first_agent = config.coordinators;
     let first_data_server = first_agent + config.agents;
     let scheduler = config.nodes() - config.schedulers;
