@@ -193,7 +193,7 @@ fn proven_losses_equal_their_definition() {
         let expected = ProvenLosses {
             acknowledged: writes.count() as u64,
             lost: select(written),
-            dirty_reads: select(seen),
+            dirty_reads: select(|read| seen(read).filter(|_| read.f == Function::Read)),
         };
         assert_eq!(prove(&operations), expected, "seed {seed}");
         with_losses += u32::from(!expected.lost.is_empty());

@@ -151,10 +151,10 @@ fn rollback_that_later_writes_hide_is_a_loss() {
     );
     folder.atropos("run cut.toml --out out").with(1);
 
-    // 1307 writes are lost. On one of the five keys, a write is the first operation after the rollback.
+    // 1309 writes are lost. On one of the five keys, a write is the first operation after the rollback.
     let text = check(&folder.read("out/cut/0x0/history.jsonl"), "--durability", 1);
     assert!(
-        text.contains("at least 1053 of 2574 acknowledged writes; dirty reads: at least 1049;"),
+        text.contains("at least 1053 of 2574 acknowledged writes; dirty reads: at least 934;"),
         "{text}"
     );
 }

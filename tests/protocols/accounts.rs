@@ -211,7 +211,7 @@ fn rollback_is_counted_although_later_writes_hide_it() {
         check.measure = ['durability']
         faults = [{ kind = 'partition', isolate = 0, at = '10s', for = '30s' }]");
     let measured = outcome.measures.durability.unwrap().found.unwrap();
-    // The reads prove 1,307 of these losses.
+    // The old primary acknowledged 1,307 writes during the partition, and two just before it.
     assert_eq!([measured.acknowledged, measured.lost, measured.dirty_reads], [2574, 1309, 1173]);
 }
 

@@ -41,7 +41,7 @@ pub struct ProvenLosses {
     pub acknowledged: u64,
     /// Writes that were acknowledged and then rolled back.
     pub lost: Vec<usize>,
-    /// Reads and successful compare-and-sets that saw a failed or rolled-back write.
+    /// Reads that returned a rolled-back write, and all operations that saw a failed write.
     pub dirty_reads: Vec<usize>,
 }
 
@@ -157,7 +157,7 @@ impl Proof {
             }
         }
 
-        for read in &timeline.reads {
+        for read in timeline.reads.iter().filter(|read| operations[read.operation].f.is_read()) {
             let Some(witness) = witnesses[read.version as usize] else { continue };
             self.losses.dirty_reads.push(read.operation as usize);
             if self.losses.dirty_reads.len() <= EXAMPLES {
