@@ -15,8 +15,8 @@ use crate::report::{RunResults, format_failed_checks, format_panic_summary, summ
 use crate::run::{LIVENESS, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
-    EventDigestRecorder, Interrupt, Interrupted, RunDifference, RunFunction, Stopwatch, has_panicked,
-    run_guarded, run_twice_and_record_digests,
+    EventDigestRecorder, Interrupt, Interrupted, RunDifference, RunFunction, Stopwatch, has_exhausted_memory,
+    has_panicked, run_guarded, run_twice_and_record_digests,
 };
 use crate::timeline::{PageNotes, Timeline};
 
@@ -58,6 +58,7 @@ impl FinishedRun {
         let operations = outcome.history.operations().unwrap_or_default();
         let mut results = RunResults::new(scenario, &outcome, &operations);
         results.wall_seconds = Some(watch.elapsed_seconds());
+        results.memory_exhausted = has_exhausted_memory(&outcome);
         let code = ExitCode::from_verdict(outcome.verdict, results.expected);
         let (trail, explanation) = Default::default();
         FinishedRun { outcome, operations, results, trail, mismatch: None, code, explanation, page: None }

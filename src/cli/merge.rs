@@ -9,6 +9,7 @@ use super::run_options::RunOptions;
 use super::sweep::{ScenarioSweep, ShardFile, ShardHeader, StopReason, SweepPlan, SweepScenario, SweepTable};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
 use crate::report::palette::{WARNING, style_text};
+use crate::sweep::Record;
 
 /// Combine the shards of a sweep into one result, identical to that of a sweep without shards
 #[derive(Debug, Args)]
@@ -40,6 +41,8 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
     session.exit_code = ExitCode::Success;
     let mut result = Ok(());
     let sweeps = read_shard_files(&paths)?;
+    // From here on there are `.partial` files, which the default effect of a signal would leave behind.
+    session.interrupt.listen_for_signals()?;
     for shards in &sweeps {
         match merge_shards_of_sweep(args, shards, sweeps.len() > 1, session) {
             // If stdout is closed, the tables of the remaining sweeps are still written.
@@ -109,19 +112,46 @@ fn merge_shards_of_sweep(
     let mut sweep = ScenarioSweep::new(&plan, subject, session.verbose);
     sweep.table = is_complete.then(|| SweepTable::new(&plan, subject)).transpose()?;
     sweep.stop_reason = (!is_complete).then_some(StopReason::ShardsMissing);
-    let mut printed = Ok(());
-    for record in shards.iter().flat_map(|shard| &shard.records) {
-        let similar = sweep.add_run(record, None);
-        printed = printed.and_then(|()| sweep.print_run_result(record, None, similar, session));
-        sweep.add_table_row(record)?;
+
+    let regressions = list_regressions_without_row(shards).into_iter().map(|record| (record, true));
+    let rows = shards.iter().flat_map(|shard| &shard.records).map(|record| (record, false));
+    let mut runs = Vec::new();
+    for (record, is_regression) in regressions.chain(rows) {
+        stop_if_interrupted(session)?;
+        let similar =
+            if is_regression { sweep.add_regression_run(record, false) } else { sweep.add_run(record) };
+        sweep.add_table_row(record, is_regression)?;
+        runs.push((record, is_regression, similar));
     }
+
+    // Printing can block until a second signal kills the process, so the table is saved first.
     sweep.save_sweep_results()?;
+    let mut printed = Ok(());
+    for (record, is_regression, similar) in runs {
+        stop_if_interrupted(session)?;
+        printed =
+            printed.and_then(|()| sweep.print_run_result(record, None, is_regression, similar, session));
+    }
     if args.json {
         printed = printed.and_then(|()| session.write_json(&sweep.summary()));
     }
     printed = printed.and_then(|()| session.choose_output_stream().write_all(missing.as_bytes()));
     // `print_report` sets the exit code, so the command calls `print_report` even after a write error.
     Ok(sweep.print_report(None, session).and(printed)?)
+}
+
+fn stop_if_interrupted(session: &CommandContext) -> Result<()> {
+    if session.interrupt.is_interrupted() { Err(CommandError::Interrupted) } else { Ok(()) }
+}
+
+/// Shard 0 also runs the failed seeds that faster shards have just added to the regressions file. The report
+/// counts these seeds only as rows, so that it does not depend on the order of the shards.
+fn list_regressions_without_row(shards: &[ShardFile]) -> Vec<&Record> {
+    let mut regressions: Vec<&Record> = shards.iter().flat_map(|shard| &shard.regressions).collect();
+    for row in shards.iter().flat_map(|shard| &shard.records) {
+        regressions.retain(|run| run.seed != row.seed || run.forks != row.forks || run.ending != row.ending);
+    }
+    regressions
 }
 
 fn describe_missing_shards(shards: &[ShardFile]) -> String {

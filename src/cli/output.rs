@@ -6,7 +6,6 @@ use std::path::Path;
 use anstream::{AutoStream, ColorChoice};
 use clap::Args;
 
-use super::run_options::parse_simulated_time;
 use super::{CommandContext, ExitCode, results_folder};
 use crate::base::SimTime;
 use crate::check::Verdict;
@@ -186,11 +185,6 @@ pub(super) fn find_program_name() -> String {
     if is_atropos { "atropos".to_owned() } else { quote_file_name(&path) }
 }
 
-pub(super) fn parse_time_after_prefix(prefix: &str, text: &str) -> Option<SimTime> {
-    let rest = text.strip_prefix(prefix)?;
-    parse_simulated_time(&rest[..rest.find([':', ','])?]).ok()
-}
-
 pub(super) fn format_command_line_option(name: &str, value: &str) -> String {
     let separator = if value.starts_with('-') { '=' } else { ' ' };
     format!(" {name}{separator}{}", quote_for_shell(value))
@@ -249,11 +243,5 @@ mod tests {
         assert_eq!(options(17_696_118_753), " --from 17.596s");
         assert_eq!(options(696_118_753), " --from 596.118ms");
         assert_eq!(options(99_000_000), "");
-        let reason = "log-matching: at 17.696118753s: n1 and n2 differ";
-        assert_eq!(
-            parse_time_after_prefix("log-matching: at ", reason),
-            Some(SimTime::from_ns(17_696_118_753))
-        );
-        assert_eq!(parse_time_after_prefix("log-matching: at ", "log-matching: at once"), None);
     }
 }

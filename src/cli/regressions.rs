@@ -59,8 +59,7 @@ pub(super) fn add(path: &Path, record: &Record, scenario: &Scenario) -> Result<b
     let settings = scenario.fingerprint().to_string();
     let regression =
         RegressionSeed::new(record.forked_seed(), &record.failing_check, &record.digest, &settings);
-    let reason = record.reason.strip_prefix(&record.failing_check).unwrap_or(&record.reason);
-    if !known.add(regression, reason.trim_start_matches(": ")) {
+    if !known.add(regression, &record.reason) {
         return Ok(false);
     }
     draft.write(&name.to_string_lossy(), |file| io::Write::write_fmt(file, format_args!("{known}")))?;

@@ -18,7 +18,6 @@ use crate::history::write_jsonl;
 use crate::report::{self, FileBatch, FileError, RunResults, lock_folder, write_operations_with_shards};
 use crate::run::{create_scenario_for_seed, to_toml};
 use crate::scenario::Scenario;
-use crate::sweep::MEMORY_LIMIT_HINT;
 
 pub(super) const DEFAULT: &str = "results";
 pub(super) const RESULTS: &str = "results.json";
@@ -195,6 +194,16 @@ struct EarlierRunResults {
     expected: Option<bool>,
     #[serde(default)]
     checks: Value,
+    #[serde(default)]
+    memory_exhausted: bool,
+}
+
+impl EarlierRunResults {
+    fn has_exhausted_memory(&self) -> bool {
+        // Files of earlier releases lack the flag. They have this text, which no later release can reword.
+        const EARLIER_MARK: &str = "see `limits.memory_bytes`";
+        self.memory_exhausted || self.checks.to_string().contains(EARLIER_MARK)
+    }
 }
 
 pub(super) struct EarlierRun {
@@ -214,7 +223,7 @@ pub(super) fn read_earlier_run(folder: &Path, scenario: &Scenario) -> EarlierRun
         None => Some("is not a result of a run"),
     };
     let note = what.map(|what| format!("{} {what} and is replaced.", path.display()));
-    let results = results.filter(|results| !results.checks.to_string().contains(MEMORY_LIMIT_HINT));
+    let results = results.filter(|results| !results.has_exhausted_memory());
     EarlierRun { digest: results.map(|results| results.digest), note }
 }
 

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 
+use super::stalls::StalledLatency;
 use super::statistics::{Interval, MeanDifference, Pairing, estimate_mean};
 use super::{MEASURES, MeasuredQuantity, Observation};
 use crate::base::{Seed, SimDuration, SimTime};
+use crate::report::FigureStatistics;
 use crate::report::charts::FaultBand;
+use crate::report::figures::RunFigures;
 use crate::run::FaultOccurrence;
-use crate::scenario::Scenario;
+use crate::scenario::{LocatedError, Scenario};
 
 #[derive(Clone, Debug, Default)]
 pub struct Comparison {
@@ -22,6 +25,8 @@ pub struct Comparison {
     pub contestants: Vec<ContestantResults>,
     pub seeds: Vec<Seed>,
     pub runs: u64,
+    /// The warnings of all contestants, each of them once.
+    pub warnings: Vec<LocatedError>,
     /// The number of runs in which a fault was active, by kind of fault and by time slot.
     active_faults: BTreeMap<&'static str, [usize; TIME_SLOTS + 1]>,
 }
@@ -34,6 +39,8 @@ pub struct ContestantResults {
     /// The array counts the valid, invalid and unknown runs, in this order.
     pub verdicts: [u64; 3],
     pub failures: Vec<(Seed, String)>,
+    /// `violation_times[i]` belongs to `failures[i]`.
+    pub violation_times: Vec<Option<SimTime>>,
     pub failed: u64,
     pub cut: u64,
     /// A fault is skipped if it has no target, or no effect on its target.
@@ -44,6 +51,12 @@ pub struct ContestantResults {
     /// The sum of the latencies in nanoseconds, and the number of operations, for each time slot.
     time_slots: Vec<(u128, u64)>,
     pub values: Vec<[Option<f64>; MEASURES.len()]>,
+    /// `figures_by_seed[i]` belongs to the same run as `values[i]`.
+    pub(crate) figures_by_seed: Vec<RunFigures>,
+    pub(crate) figures: FigureStatistics,
+    /// The names of the consistency checks.
+    pub(super) levels: Vec<&'static str>,
+    pub(super) stalled: StalledLatency,
 }
 
 const MAX_FAILURES: usize = 3;
@@ -52,6 +65,13 @@ impl Comparison {
     pub fn new(scenario: &str, contestants: &[(String, &Scenario)]) -> Self {
         let first = contestants.first().map(|(_, scenario)| (scenario.duration, scenario.warmup));
         let (duration, warmup) = first.unwrap_or_default();
+        let mut warnings = Vec::new();
+        for warning in contestants.iter().flat_map(|(_, scenario)| &scenario.warnings) {
+            if !warnings.contains(warning) {
+                warnings.push(warning.clone());
+            }
+        }
+
         Comparison {
             scenario: scenario.to_owned(),
             description: contestants.iter().find_map(|(_, own)| own.description.clone()),
@@ -59,6 +79,7 @@ impl Comparison {
             warmup,
             slot_length: SimDuration::from_ns(duration.as_ns().div_ceil(TIME_SLOTS as u64).max(1)),
             contestants: contestants.iter().map(|(name, own)| ContestantResults::new(name, own)).collect(),
+            warnings,
             ..Comparison::default()
         }
     }
@@ -117,6 +138,17 @@ impl Comparison {
         contestant.time_slots.iter().enumerate().filter(|(_, (_, count))| *count > 0).map(point).collect()
     }
 
+    /// Returns the names of the counters of all protocols, each of them once.
+    pub(crate) fn list_protocol_counters(&self) -> Vec<&str> {
+        let mut names = Vec::new();
+        for (name, _) in self.contestants.iter().flat_map(|contestant| contestant.figures.list_counters()) {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        names
+    }
+
     pub fn contrast(&self, a: usize, b: usize, measure: usize) -> Option<(MeanDifference, usize)> {
         let (a, b) = (&self.contestants[a].values, &self.contestants[b].values);
         let both = a.iter().zip(b).filter_map(|(a, b)| Some((a[measure]?, b[measure]?)));
@@ -140,6 +172,7 @@ impl ContestantResults {
             protocol: scenario.protocol.clone(),
             settings: scenario.fingerprint().to_string(),
             time_slots: vec![(0, 0); TIME_SLOTS + 1],
+            levels: scenario.promises.iter().map(|level| level.find_check_name()).collect(),
             ..ContestantResults::default()
         }
     }
@@ -151,6 +184,7 @@ impl ContestantResults {
             self.failed += 1;
             if self.failures.len() < MAX_FAILURES {
                 self.failures.push((observation.seed, failure.clone()));
+                self.violation_times.push(observation.violation_time);
             }
         }
         if !is_included {
@@ -158,6 +192,9 @@ impl ContestantResults {
         }
         let Observation { kinds, regions, timings, .. } = observation;
         self.values.push(observation.values);
+        self.figures.add(&observation.seed.into(), &observation.figures);
+        self.figures_by_seed.push(observation.figures.clone());
+        self.stalled.add_run(&observation.stalled);
         self.runs_with_skipped_faults += u64::from(observation.skipped_faults > 0);
         for timing in timings {
             self.latencies.add_sample(timing.latency);

@@ -1,10 +1,12 @@
 //! `compare.json` contains the values of each seed, so that `--baseline` can compare seed by seed.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::statistics::{MeanDifference, Pairing};
 use super::{Comparison, ContestantResults, MEASURES, MeasureId, MeasuredQuantity, list_available_measures};
 use crate::base::SimDuration;
+use crate::report::convert_warning_to_json;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ComparisonReport {
@@ -20,6 +22,8 @@ pub struct ComparisonReport {
     pub contrasts: Vec<MeanDifferenceEntry>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub load: Vec<LoadTestResult>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Value>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -30,6 +34,15 @@ pub struct ContestantEntry {
     pub runs: RunCounts,
     pub latency_ms: Vec<LatencyEntry>,
     pub measures: Vec<MeasureEntry>,
+    /// This field and the following fields are those of `sweep.json`. Files of earlier releases lack them.
+    #[serde(default)]
+    pub losses: Value,
+    #[serde(default)]
+    pub outages: Value,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protocol_counters: Option<Value>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_reported: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -112,6 +125,7 @@ impl ComparisonReport {
             contestants: comparison.contestants.iter().map(ContestantEntry::new).collect(),
             contrasts: measures.flat_map(|one| pairs().filter_map(move |pair| entry(one, pair))).collect(),
             load,
+            warnings: comparison.warnings.iter().map(convert_warning_to_json).collect(),
         }
     }
 }
@@ -130,6 +144,9 @@ impl ContestantEntry {
             let by_seed = contestant.values.iter().map(|values| values[index]).collect();
             Some(MeasureEntry { name: measure.name.to_owned(), mean, low, high, by_seed })
         };
+        let figures = &contestant.figures;
+        let [losses, outages] = figures.convert_accounts_to_json();
+
         ContestantEntry {
             name: contestant.name.clone(),
             protocol: contestant.protocol.clone(),
@@ -137,6 +154,10 @@ impl ContestantEntry {
             runs: RunCounts { valid, invalid, unknown, failed: contestant.failed, cut: contestant.cut },
             latency_ms: latencies.collect(),
             measures: MEASURES.iter().enumerate().filter_map(measure).collect(),
+            losses,
+            outages,
+            protocol_counters: figures.convert_counters_to_json(),
+            not_reported: figures.list_unreported_names().into_iter().map(str::to_owned).collect(),
         }
     }
 }
@@ -225,6 +246,14 @@ impl BaselineDiff {
                 let is_same = |entry: &&MeasureEntry| entry.name == measure.name;
                 let (a, b) = (earlier.measures.iter().find(is_same), entry.measures.iter().find(is_same));
                 let Some((a, b)) = a.zip(b) else { continue };
+                // Earlier releases counted only the lost writes that the last read of a key showed.
+                if measure.name == MEASURES[MeasureId::LostWrites as usize].name && earlier.losses.is_null() {
+                    let why = "the baseline has only a lower bound";
+                    found
+                        .notes
+                        .push(format!("{}: {} is not compared, because {why}", entry.name, measure.name));
+                    continue;
+                }
                 found.compared += 1;
                 let Some([mean, change]) = detect_change(&a.by_seed, &b.by_seed, &shared) else { continue };
                 let cost = measure.better.find_worse_sign() * change;

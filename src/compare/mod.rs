@@ -5,6 +5,7 @@ pub mod comparison;
 pub mod document;
 mod observation;
 mod output;
+mod stalls;
 pub mod statistics;
 
 pub use comparison::{Comparison, ContestantResults, LATENCY_STATISTICS, list_available_measures};
@@ -14,3 +15,4 @@ pub use output::{
     BY_THROUGHPUT, ComparisonChart, create_html_page, describe_contestant_differences,
     draw_comparison_charts, format_comparison_tables, format_latency_under_load,
 };
+pub(crate) use output::{describe_losses_and_outages, summarize_losses_and_outages};

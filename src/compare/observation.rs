@@ -1,13 +1,16 @@
 //! The latencies exclude the warm-up, because the first election would distort them.
-//! Messages, bytes and disk syncs are counted for the whole run.
+//! Messages, bytes and disk syncs are counted for the whole run. So are losses and outages, which therefore equal
+//! those of `atropos run`.
 //!
 //! If timed-out operations were ignored, a protocol that never responds would look fast. The latency of a
 //! timed-out operation is the client timeout.
 
+use super::stalls::StalledLatency;
 use super::statistics::BetterDirection::{self, Less, More};
 use crate::base::{ClientId, Seed, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::history::{Completion, History, HistoryOperation};
+use crate::report::figures::{Figure, FigureField, FigureGroup, OptionalFigure, RunFigures};
 use crate::run::{FaultOccurrence, Outcome};
 use crate::scenario::Scenario;
 
@@ -40,9 +43,10 @@ measures! {
     Max = "latency_max_ms", "max", "ms", Less;
     Throughput = "throughput_per_s", "throughput", "/s", More;
     Unanswered = "unanswered_share", "unanswered", "%", Less;
-    LongestOutage = "longest_outage_s", "longest outage", "s", Less;
+    /// The longest time in which no operation of any client succeeded.
+    LongestOutage = "longest_outage_s", "longest time without a success", "s", Less;
     /// The total outage time contains only outages that are longer than `clients.retry`.
-    TotalOutage = "total_outage_s", "all outages", "s", Less;
+    TotalOutage = "total_outage_s", "all times without a success", "s", Less;
     /// The recovery from a fault ends with the first response to an operation that began after the fault.
     Recovery = "recovery_ms", "after a fault", "ms", Less;
     Messages = "messages_per_operation", "messages", "/op", Less;
@@ -52,7 +56,26 @@ measures! {
     /// The staleness of a read is the time since the returned value was overwritten.
     Staleness = "staleness_ms", "staleness", "ms", Less;
     LostWrites = "lost_writes", "lost writes", "", Less;
+    DirtyReads = "losses_dirty_reads", "dirty reads", "", Less;
+    /// The longest outage of reads or writes.
+    Outage = "outages_longest_ms", "longest outage", "ms", Less;
+    WriteOutage = "outages_writes_longest_ms", "longest of writes", "ms", Less;
+    WriteOutageKeys = "outages_writes_affected_percent", "keys without writes", "%", Less;
+    ReadOutage = "outages_reads_longest_ms", "longest of reads", "ms", Less;
+    ReadOutageKeys = "outages_reads_affected_percent", "keys without reads", "%", Less;
+    LeaderTerms = "leader_terms", "leader terms", "", Less;
 }
+
+/// These measures are figures that all commands report.
+pub(super) const SHARED_MEASURES: [(MeasureId, Figure); 7] = [
+    (MeasureId::LostWrites, FigureGroup::Losses.figure(FigureField::Lost)),
+    (MeasureId::DirtyReads, FigureGroup::Losses.figure(FigureField::DirtyReads)),
+    (MeasureId::Outage, FigureGroup::Outages.figure(FigureField::Longest)),
+    (MeasureId::WriteOutage, FigureGroup::WriteOutages.figure(FigureField::Longest)),
+    (MeasureId::WriteOutageKeys, FigureGroup::WriteOutages.figure(FigureField::AffectedPercent)),
+    (MeasureId::ReadOutage, FigureGroup::ReadOutages.figure(FigureField::Longest)),
+    (MeasureId::ReadOutageKeys, FigureGroup::ReadOutages.figure(FigureField::AffectedPercent)),
+];
 
 #[derive(Clone, Debug, Default)]
 pub struct Observation {
@@ -67,6 +90,9 @@ pub struct Observation {
     pub timings: Vec<OperationTiming>,
     pub fault_occurrences: Vec<FaultOccurrence>,
     pub skipped_faults: u64,
+    pub violation_time: Option<SimTime>,
+    pub(super) figures: RunFigures,
+    pub(super) stalled: StalledLatency,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,6 +117,8 @@ impl Observation {
             failure,
             cut: Some(run.ended).filter(|ended| *ended < end),
             skipped_faults: run.counters.misses,
+            violation_time: run.violation().and_then(|check| check.at),
+            figures: RunFigures::new(&run),
             ..Observation::default()
         };
         if observation.cut.is_none() {
@@ -121,20 +149,23 @@ impl Observation {
         let (begin, end) = (SimTime::ZERO + scenario.warmup, SimTime::ZERO + scenario.duration);
         let tenth = SimDuration::from_ns(end.since(begin).as_ns() / 10);
         let time = |index: usize| history.events[index].time;
-        let mut timed_out = 0;
+        let mut has_timed_out = Vec::new();
         for operation in operations.iter().filter(|operation| operation.outcome != Completion::Fail) {
             let Some(began) = time(operation.invoked).filter(|began| *began >= begin) else { continue };
             // Unanswered operations from the last moments of a run are ignored.
             let is_unanswered = end.since(began) > scenario.clients.retry.min(tenth);
             let Some(ended) = operation.returned.map_or(is_unanswered.then_some(end), time) else { continue };
-            timed_out += u64::from(operation.outcome == Completion::Info);
+            has_timed_out.push(operation.outcome == Completion::Info);
             let kind = intern_string(operation.f.name(), &mut self.kinds);
             // All process numbers of a client have the same remainder modulo the number of clients.
             let client = operation.process.checked_rem(client_regions.len() as u64).unwrap_or(0);
             let region = client_regions.get(client as usize).copied().unwrap_or(0);
             self.timings.push(OperationTiming { began, latency: ended.since(began), kind, region });
         }
+
+        let timed_out = has_timed_out.iter().filter(|has_timed_out| **has_timed_out).count() as u64;
         self.store_value(MeasureId::Unanswered, calculate_percentage(timed_out, self.timings.len() as u64));
+        self.stalled = StalledLatency::new(&self.timings, &has_timed_out);
     }
 
     fn measure_latency(&mut self) {
@@ -173,14 +204,22 @@ impl Observation {
         let counters = &outcome.counters;
         let per_operation = |count: u64| (!ends.is_empty()).then(|| count as f64 / ends.len() as f64);
         self.store_value(MeasureId::Messages, per_operation(counters.messages_sent));
-        self.store_value(MeasureId::Bytes, per_operation(counters.bytes_sent));
+        if self.figures.reports(OptionalFigure::BytesSent) {
+            self.store_value(MeasureId::Bytes, per_operation(counters.bytes_sent));
+        }
+        if self.figures.reports(OptionalFigure::LeaderTerms) {
+            self.store_value(MeasureId::LeaderTerms, outcome.leader_terms as f64);
+        }
         self.store_value(MeasureId::Syncs, per_operation(counters.syncs));
         if let Some(lags) = outcome.measures.staleness.as_ref().and_then(|staleness| staleness.found) {
             self.store_value(MeasureId::StaleReads, calculate_percentage(lags.stale, lags.reads));
             self.store_value(MeasureId::Staleness, lags.time_behind.map(SimDuration::as_ms_f64));
         }
-        let losses = outcome.measures.durability.as_ref().and_then(|durability| durability.found);
-        self.store_value(MeasureId::LostWrites, losses.map(|losses| losses.lost as f64));
+
+        for (measure, Figure { group, field }) in SHARED_MEASURES {
+            let value = self.figures.get(group, field);
+            self.store_value(measure, value.map(|value| field.unit().convert_to_number(value)));
+        }
     }
 }
 
@@ -244,7 +283,15 @@ mod tests {
         ] {
             assert_eq!(MEASURES[id as usize].name, name);
         }
-        assert_eq!(MEASURES.len(), MeasureId::LostWrites as usize + 1);
+        assert_eq!(MEASURES.len(), MeasureId::LeaderTerms as usize + 1);
+    }
+
+    /// `lost_writes` keeps the name that it had in earlier releases.
+    #[test]
+    fn shared_measures_have_the_names_of_their_figures() {
+        for (id, figure) in SHARED_MEASURES.into_iter().filter(|(id, _)| *id != MeasureId::LostWrites) {
+            assert_eq!(MEASURES[id as usize].name, figure.name_column());
+        }
     }
 
     #[test]

@@ -1,17 +1,21 @@
 //! Formats the results of a comparison as text, SVG charts and an HTML page.
 
+use super::observation::SHARED_MEASURES;
 use super::statistics::describe_speedup;
 use super::{
     Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId, MeasuredQuantity,
     list_available_measures,
 };
 use crate::history::shorten_text;
-use crate::report::Table;
+use crate::report::accounts::prefix_lower_bound;
 use crate::report::charts::{
     Curve, OutageBar, draw_latency_by_throughput, draw_latency_distribution, draw_latency_over_time,
     draw_outage_bars, format_html_page, format_html_section, format_html_table,
 };
+use crate::report::figures::NOT_REPORTED;
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
+use crate::report::summary_line::describe_checked_levels;
+use crate::report::{Table, format_counter_name};
 
 pub fn format_comparison_tables(comparison: &Comparison) -> String {
     use MeasureId::*;
@@ -20,17 +24,23 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
     let counts = format!("{} contestants, {} seeds", contestants.len(), seeds.len());
     let mut text = format!("{name}: {counts}, {duration} each without the first {warmup}\n");
     text.extend(comparison.description.iter().map(|description| escape_for_terminal(description) + "\n"));
+
+    let mut losses = vec![LostWrites, DirtyReads];
+    if list_available_measures(comparison).any(|(index, _)| index == StaleReads as usize) {
+        losses.extend([StaleReads, Staleness]);
+    }
+    text += &format_measures(comparison, "lost and stale data", &losses);
+    text +=
+        &format_measures(comparison, "outages", &[WriteOutage, WriteOutageKeys, ReadOutage, ReadOutageKeys]);
+    text += &format_measures(comparison, "service", &[Unanswered, Throughput, Recovery]);
+
     text += &format_contestant_table(comparison, "latency in ms", LATENCY_STATISTICS, |contestant| {
         contestant.latencies.calculate_statistics_in_ms().map(format_milliseconds)
     });
     text += &format_latency_group_table(comparison);
-    let service = [Throughput, Unanswered, LongestOutage, TotalOutage, Recovery];
-    text += &format_measures(comparison, "service", &service);
-    text += &format_measures(comparison, "work", &[Messages, Bytes, Syncs]);
-    let ids = [StaleReads, Staleness, LostWrites];
-    if list_available_measures(comparison).any(|(index, _)| ids.iter().any(|id| *id as usize == index)) {
-        text += &format_measures(comparison, "stale and lost data", &ids);
-    }
+    text += &format_measures(comparison, "work", &[Messages, Bytes, Syncs, LeaderTerms]);
+    text += &format_protocol_counters(comparison);
+
     let skipped = describe_skipped_faults(comparison);
     if !skipped.is_empty() {
         text += &format!("\n{}\n", skipped.join("\n"));
@@ -71,17 +81,99 @@ fn format_milliseconds(ms: Option<f64>) -> String {
 
 fn format_measures(comparison: &Comparison, title: &str, ids: &[MeasureId]) -> String {
     format_contestant_table(comparison, title, ids.iter().map(|id| MEASURES[*id as usize].title), |one| {
-        let mean = |id: &MeasureId| {
-            let Some((mean, _)) = one.mean(*id as usize) else { return "-".to_owned() };
-            let decimals = if mean.abs() >= 100.0 { 1 } else { 3 };
-            match MEASURES[*id as usize].unit {
-                "/op" | "" => format!("{mean:.decimals$}"),
-                "%" => format!("{mean:.2} %"),
-                unit => format!("{mean:.decimals$}{unit}"),
-            }
-        };
-        ids.iter().map(mean).collect::<Vec<_>>()
+        ids.iter().map(|id| format_mean(one, *id)).collect::<Vec<_>>()
     })
+}
+
+fn format_mean(contestant: &ContestantResults, id: MeasureId) -> String {
+    let Some((mean, _)) = contestant.mean(id as usize) else {
+        let is_optional =
+            matches!(id, MeasureId::LostWrites | MeasureId::DirtyReads | MeasureId::LeaderTerms);
+        let has_messages = contestant.mean(MeasureId::Messages as usize).is_some();
+        let is_unreported = is_optional || (id == MeasureId::Bytes && has_messages);
+        return if is_unreported { NOT_REPORTED } else { "-" }.to_owned();
+    };
+
+    let decimals = if mean.abs() >= 100.0 { 1 } else { 3 };
+    let text = match MEASURES[id as usize].unit {
+        "/op" | "" => format!("{mean:.decimals$}"),
+        "%" => format!("{mean:.2} %"),
+        unit => format!("{mean:.decimals$}{unit}"),
+    };
+    prefix_lower_bound(is_lower_bound(contestant, id as usize), text)
+}
+
+fn is_lower_bound(contestant: &ContestantResults, measure: usize) -> bool {
+    let shared = SHARED_MEASURES.iter().find(|(id, _)| *id as usize == measure);
+    shared.is_some_and(|(_, figure)| contestant.figures.is_lower_bound(*figure))
+}
+
+/// The table has a row for each counter, because protocols have more counters than a line has room for.
+fn format_protocol_counters(comparison: &Comparison) -> String {
+    let contestants = &comparison.contestants;
+    let mut names = comparison.list_protocol_counters();
+    names.retain(|name| {
+        contestants.iter().any(|one| one.figures.list_counters_for_text().any(|(own, _)| own == *name))
+    });
+    if names.is_empty() {
+        return String::new();
+    }
+
+    let mut table = Table::default();
+    table.add_heading("protocol counters", contestants.iter().map(|contestant| contestant.name.as_str()));
+    for name in names {
+        let format_cell = |contestant: &ContestantResults| {
+            let counter = contestant.figures.list_counters().find(|(own, _)| *own == name);
+            let mean = counter.and_then(|(_, histogram)| histogram.calculate_mean());
+            mean.map_or_else(|| "-".to_owned(), |mean| format!("{mean:.2}"))
+        };
+        table.add_row(&format!("  {}", format_counter_name(name)), contestants.iter().map(format_cell));
+    }
+    format!("\n{table}")
+}
+
+/// Returns the lines that come before the ranking: lost writes, unanswered operations and outages.
+pub(crate) fn describe_losses_and_outages(comparison: &Comparison) -> Vec<String> {
+    let mut lines = Vec::new();
+    for contestant in &comparison.contestants {
+        let mut facts = Vec::new();
+        if let Some(losses) = contestant.figures.describe_losses() {
+            facts.push(format!("{losses}; {}", describe_checked_levels(&contestant.levels)));
+        }
+        if contestant.mean(MeasureId::Unanswered as usize).is_some_and(|(mean, _)| mean > 0.0) {
+            facts.push(format!(
+                "{} of the operations unanswered",
+                format_mean(contestant, MeasureId::Unanswered)
+            ));
+        }
+        facts.extend(contestant.figures.describe_longest_outages());
+        facts.extend(contestant.figures.describe_ongoing_outages());
+
+        let name = shorten_text(&contestant.name);
+        lines.extend(facts.into_iter().map(|fact| format!("{name}: {fact}")));
+    }
+    lines
+}
+
+/// Returns the sentences that follow the number of runs in the closing line, each with a space before it.
+pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
+    let mut text = String::new();
+    let mut unavailable = Vec::new();
+    for contestant in &comparison.contestants {
+        let name = shorten_text(&contestant.name);
+        if contestant.figures.describe_losses().is_some() {
+            let levels = describe_checked_levels(&contestant.levels);
+            text += &format!(" {name} lost acknowledged writes; {levels}.");
+        }
+        if contestant.figures.describe_ongoing_outages().is_some() {
+            unavailable.push(name);
+        }
+    }
+
+    if !unavailable.is_empty() {
+        text += &format!(" An outage lasted to the end of a run of {}.", unavailable.join(", "));
+    }
+    text
 }
 
 /// A contestant with fewer faults may have better results.
@@ -113,20 +205,44 @@ pub fn describe_contestant_differences(comparison: &Comparison) -> Vec<(&'static
         (MeasureId::P99, "99th percentile of the latency"),
         (MeasureId::Throughput, "throughput"),
     ];
-    let sentences = COMPARED_MEASURES.iter().filter_map(|&(id, title)| {
-        let (index, better) = (id as usize, MEASURES[id as usize].better);
-        let contestants = comparison.contestants.iter().enumerate();
-        let all = contestants.filter_map(|(i, one)| Some((i, better.find_worse_sign() * one.mean(index)?.0)));
-        let (best, _) = all.min_by(|a, b| a.1.total_cmp(&b.1))?;
-        let name = |index: usize| shorten_text(&comparison.contestants[index].name);
-        let others = (0..comparison.contestants.len()).filter(|other| *other != best);
-        let sentences = others.filter_map(|other| {
-            let (contrast, _) = comparison.contrast(best, other, index)?;
-            Some(describe_speedup(&name(best), &name(other), &contrast, better))
-        });
-        Some((title, sentences.collect::<Vec<_>>()))
-    });
-    sentences.filter(|(_, sentences)| !sentences.is_empty()).collect()
+    let rankings = COMPARED_MEASURES.iter().map(|&(id, title)| (title, rank_contestants(comparison, id)));
+    rankings.filter(|(_, sentences)| !sentences.is_empty()).collect()
+}
+
+/// Compares the best contestant with the others. A value that consists of stalls and timeouts is not ranked.
+fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
+    let measure = id as usize;
+    let better = MEASURES[measure].better;
+    let name = |index: usize| shorten_text(&comparison.contestants[index].name);
+
+    let mut ranked = Vec::new();
+    let mut unranked = Vec::new();
+    for (index, contestant) in comparison.contestants.iter().enumerate() {
+        if let Some(share) = contestant.stalled.find_excessive_share(id) {
+            let percent = 100.0 * share;
+            unranked.push(format!(
+                "{} is not ranked: stalls and timeouts make up {percent:.0} % of its value",
+                name(index)
+            ));
+        } else if let Some((mean, _)) = contestant.mean(measure) {
+            ranked.push((index, better.find_worse_sign() * mean));
+        }
+    }
+    let Some(&(best, _)) = ranked.iter().min_by(|a, b| a.1.total_cmp(&b.1)) else { return unranked };
+
+    let winner = &comparison.contestants[best];
+    let mut sentences = Vec::new();
+    for &(other, _) in ranked.iter().filter(|(other, _)| *other != best) {
+        let Some((contrast, _)) = comparison.contrast(best, other, measure) else { continue };
+        let mut sentence = describe_speedup(&name(best), &name(other), &contrast, better);
+        if contrast.is_detected() && winner.figures.describe_losses().is_some() {
+            let lost = format_mean(winner, MeasureId::LostWrites);
+            sentence += &format!(", but lost {lost} acknowledged writes a run");
+        }
+        sentences.push(sentence);
+    }
+    sentences.extend(unranked);
+    sentences
 }
 
 pub struct ComparisonChart {
@@ -144,9 +260,12 @@ pub fn draw_comparison_charts(comparison: &Comparison, load: &[LoadTestResult]) 
         contestants.map(|one| Curve { name: one.name.clone(), points: points(one) }).collect()
     };
     let outage = |contestant: &ContestantResults| {
-        let (value, interval) = contestant.mean(MeasureId::LongestOutage as usize)?;
-        let (low, high) = interval.map_or((value, value), |interval| (interval.low, interval.high));
-        Some(OutageBar { name: contestant.name.clone(), value, low, high })
+        let measure = MeasureId::Outage as usize;
+        let (mean, interval) = contestant.mean(measure)?;
+        let bounds = interval.map_or([mean; 3], |interval| [mean, interval.low, interval.high]);
+        let [value, low, high] = bounds.map(|ms| ms / 1e3);
+        let bound = if is_lower_bound(contestant, measure) { " (at least)" } else { "" };
+        Some(OutageBar { name: format!("{}{bound}", contestant.name), value, low, high })
     };
     let outages: Vec<OutageBar> = comparison.contestants.iter().filter_map(outage).collect();
     let over_time = curves(&|contestant| comparison.list_latencies_over_time(contestant));
@@ -168,8 +287,8 @@ pub fn draw_comparison_charts(comparison: &Comparison, load: &[LoadTestResult]) 
         ComparisonChart {
             file: "outages.svg",
             heading: "Outages",
-            words: "Longest time in which no operation of any client succeeded: the mean over all seeds, with its \
-                    95 % confidence interval.",
+            words: "Longest time in which the reads or the writes of a shard, or of the whole cluster, failed, timed \
+                    out or stalled: the mean over all seeds, with its 95 % confidence interval.",
             svg: draw_outage_bars(&outages),
         },
     ];
@@ -206,7 +325,16 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
     let skipped = describe_skipped_faults(comparison).into_iter().map(|line| line + ".");
     let summary = differences.chain(skipped).collect::<Vec<_>>().join("\n\n");
     let latencies = format_html_table(&create_latency_table_rows(comparison));
-    let mut sections = format_html_section("Latency comparison", &summary, &latencies);
+    let mut sections = String::new();
+    let losses_and_outages = describe_losses_and_outages(comparison);
+    if !losses_and_outages.is_empty() {
+        sections += &format_html_section(
+            "Losses, unanswered operations and outages",
+            &(losses_and_outages.join(".\n\n") + "."),
+            "",
+        );
+    }
+    sections += &format_html_section("Latency comparison", &summary, &latencies);
     for ComparisonChart { heading, words, svg, .. } in pictures {
         sections += &format_html_section(heading, words, &format!("<figure>\n{svg}</figure>\n"));
     }
@@ -230,10 +358,11 @@ fn create_measure_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
     let names = comparison.contestants.iter().map(|contestant| contestant.name.clone());
     let heading = [String::new()].into_iter().chain(names).collect();
     let row = |(index, measure): (usize, &MeasuredQuantity)| {
-        let cell = |contestant: &ContestantResults| match contestant.mean(index) {
-            None => "–".to_owned(),
-            Some((mean, None)) => format!("{mean:.3}"),
-            Some((mean, Some(interval))) => format!("{mean:.3} ± {:.3}", interval.half_width()),
+        let cell = |contestant: &ContestantResults| {
+            let Some((mean, interval)) = contestant.mean(index) else { return "–".to_owned() };
+            let margin =
+                interval.map_or(String::new(), |interval| format!(" ± {:.3}", interval.half_width()));
+            prefix_lower_bound(is_lower_bound(contestant, index), format!("{mean:.3}{margin}"))
         };
         let unit = if measure.unit.is_empty() { String::new() } else { format!(" ({})", measure.unit) };
         let title = format!("{}{unit}", measure.title);

@@ -112,8 +112,8 @@ counters! {
     timers_skewed: fault,
     /// A fault had no target, or no effect on its target. Such a fault increases no other counter.
     misses / faults_skipped: fault,
-    /// A crash removed an unsynced write.
-    writes_lost: fault,
+    /// A crash removed an unsynced write from a disk. The writes of clients are counted in `losses`.
+    writes_lost / unsynced_disk_writes_lost: fault,
     /// A crash left an incomplete record on the disk.
     writes_torn: fault,
     /// A `crash_loop` fault crashed a node.

@@ -73,7 +73,7 @@ impl FileBatch {
         loop {
             let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
             let path = self.folder.join(format!("{name}.{}.{number}{PARTIAL_SUFFIX}", std::process::id()));
-            match File::options().write(true).create_new(true).open(&path) {
+            match File::options().read(true).write(true).create_new(true).open(&path) {
                 Ok(file) => {
                     // If the file system has no locks, the `.partial` files of killed processes remain.
                     let _ = FileExt::lock(&file);

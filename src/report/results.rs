@@ -1,8 +1,9 @@
 //! The file `results.json` has the fields of [`RunResults`] in the same order.
 
 use serde::{Serialize, Serializer};
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::figures::{RunFigures, combine_protocol_counters};
 use super::measures::convert_measures_to_json;
 use super::{Latencies, LatencySummary};
 use crate::base::SimDuration;
@@ -12,7 +13,7 @@ use crate::history::{HistoryOperation, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
 use crate::run::{CheckResult, NodeFault, Outcome};
 use crate::scenario::sections::VERDICTS;
-use crate::scenario::{ExpectedVerdict, RequiredEvent, Scenario};
+use crate::scenario::{ExpectedVerdict, LocatedError, RequiredEvent, Scenario};
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
 pub struct RunResults {
@@ -53,6 +54,16 @@ pub struct RunResults {
     pub faults: Counters,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub measures: Option<Json>,
+    pub losses: Json,
+    pub outages: Json,
+    /// Names the fields above that keep a number for old scripts, although the protocol does not report it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_reported: Vec<&'static str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Value>,
+    /// If the memory limit ended the run, the digest cannot be reproduced.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub memory_exhausted: bool,
 }
 
 /// Omits the counter `events`, which is a separate field of [`RunResults`].
@@ -86,6 +97,12 @@ pub enum Json {
     Object(Vec<(&'static str, Json)>),
 }
 
+impl Default for Json {
+    fn default() -> Self {
+        Json::Value(Value::Null)
+    }
+}
+
 impl Serialize for Json {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
@@ -115,8 +132,11 @@ impl RunResults {
     pub fn new(scenario: &Scenario, outcome: &Outcome, operations: &[HistoryOperation]) -> Self {
         let meets = |want: &ExpectedVerdict| has_verdict(outcome, want.check.as_deref(), &want.verdict);
         let sometimes = scenario.sometimes.iter().map(|event| RequiredEventResult::new(event, outcome));
-        let counters: Vec<_> =
-            outcome.protocol_counters.iter().map(|(name, count)| (*name, Json::from(*count))).collect();
+        let counters = combine_protocol_counters(outcome).into_iter();
+        let counters: Vec<_> = counters.map(|(name, count)| (name, Json::from(count))).collect();
+        let figures = RunFigures::new(outcome);
+        let [losses, outages] = figures.convert_accounts_to_json();
+
         RunResults {
             scenario: outcome.scenario.clone(),
             protocol: outcome.protocol.clone(),
@@ -139,6 +159,10 @@ impl RunResults {
             election: outcome.election.map(convert_election_to_json),
             faults: outcome.counters,
             measures: convert_measures_to_json(&outcome.measures),
+            losses,
+            outages,
+            not_reported: figures.not_reported.iter().map(|figure| figure.name()).collect(),
+            warnings: scenario.warnings.iter().map(convert_warning_to_json).collect(),
             ..RunResults::default()
         }
     }
@@ -192,6 +216,11 @@ fn convert_check_to_json(check: &CheckResult) -> Json {
         ("verdict", check.verdict.to_string().into()),
         ("detail", check.detail.clone().into()),
     ])
+}
+
+pub(crate) fn convert_warning_to_json(warning: &LocatedError) -> Value {
+    let LocatedError { path, line, column, message } = warning;
+    json!({ "path": path, "line": line, "column": column, "message": message })
 }
 
 fn convert_election_to_json(election: Election) -> Json {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::accounts::format_accounts;
+use super::figures::{NOT_REPORTED, OptionalFigure, RunFigures, repeats_account};
 use super::palette::{BAD, FAINT, HEADING, choose_verdict_style, escape_for_terminal, style_text};
 use super::summary_line::pluralize;
 use super::timeline::draw_timeline;
@@ -11,7 +13,7 @@ use crate::check::{Measure, Outage, Verdict};
 use crate::history::{Completion, HistoryOperation, OutcomeCounts};
 use crate::monitor::Election;
 use crate::run::{
-    MeasurementResult, Measures, Outcome, ReadStaleness, WriteLosses, create_scenario_for_seed,
+    MeasurementResult, Measures, Outcome, PANIC, ReadStaleness, WriteLosses, create_scenario_for_seed,
 };
 use crate::scenario::Scenario;
 
@@ -26,21 +28,23 @@ pub fn summary(
     if verbose {
         text += &format!("\n{}", format_settings(&create_scenario_for_seed(scenario, outcome.seed)));
     }
-    text += &format!("\n{}{}", format_checks(outcome), format_measures(&outcome.measures));
+    let figures = RunFigures::new(outcome);
+    text += &format!("\n{}{}", format_checks(outcome), format_accounts(&figures));
+    text += &format_measures(&outcome.measures, outcome.losses.is_some());
     text += &format!("\n{}\n", format_operation_counts(results));
     let RunResults { events, sim_seconds, digest, .. } = results;
     let mut row = |label: &str, value: String| text += &format!("{label:<14}{value}\n");
     let rate = results.operations.ok as f64 / sim_seconds;
     let throughput = format!("{rate:.1} successful operations a simulated second");
     row("throughput", if *sim_seconds == 0.0 { "the run ended at time 0".to_owned() } else { throughput });
-    row("leader terms", results.leader_terms.to_string());
+    row("leader terms", format_if_reported(&figures, OptionalFigure::LeaderTerms, results.leader_terms));
     outcome.election.into_iter().for_each(|election| row("election", describe_election(election)));
     if !results.sometimes.is_empty() {
         row("sometimes", format_expected_events(results));
     }
     let wall = results.wall_seconds.map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
     row("run", format!("{events} events in {sim_seconds:.3} simulated seconds{wall}, digest {digest}"));
-    text += &format_protocol_counters(outcome);
+    text += &format_protocol_counters(outcome, &figures, verbose);
     text += &format!("\n{}", format_counters(outcome, results, verbose));
     let successful = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
     let completed = successful.filter_map(|operation| outcome.history.events[operation.returned?].time);
@@ -62,8 +66,9 @@ pub fn format_panic_summary(scenario: &Scenario, outcome: &Outcome, results: &Ru
 
 pub fn format_failed_checks(outcome: &Outcome) -> String {
     let lines = outcome.checks.iter().filter(|check| check.verdict == Verdict::Invalid).map(|check| {
-        // The message of a panic may have several lines.
-        let detail = check.detail.as_deref().unwrap_or_default().replace('\n', " ");
+        // The message of a panic may have several lines, which are not meant as a list.
+        let separator = if check.name == PANIC { " " } else { "\n  " };
+        let detail = check.detail.as_deref().unwrap_or_default().replace('\n', separator);
         format!("{}: {detail}\n", style_text(BAD, check.name))
     });
     lines.collect()
@@ -104,12 +109,17 @@ fn format_settings(scenario: &Scenario) -> String {
 }
 
 fn format_checks(outcome: &Outcome) -> String {
+    const VERDICT_WIDTH: usize = 7;
+
     let mut text = format!("{}\n", style_text(HEADING, "checks"));
     let all = || outcome.checks.iter().chain(&outcome.not_judged);
     let width = all().map(|check| check.name.len()).max().unwrap_or(0);
+    // Further lines of a detail begin below its first line.
+    let line_break = format!("\n  {:width$}  {:VERDICT_WIDTH$}  ", "", "");
     for check in all() {
-        let detail = check.detail.as_ref().map_or(String::new(), |detail| format!("  {detail}"));
-        let pad = if detail.is_empty() { 0 } else { 7 };
+        let detail = check.detail.as_ref().map(|detail| detail.replace('\n', &line_break));
+        let detail = detail.map_or(String::new(), |detail| format!("  {detail}"));
+        let pad = if detail.is_empty() { 0 } else { VERDICT_WIDTH };
         let verdict = match check.was_check_possible() {
             true => style_text(choose_verdict_style(check.verdict), format!("{:pad$}", check.verdict)),
             false => " ".repeat(pad),
@@ -119,8 +129,10 @@ fn format_checks(outcome: &Outcome) -> String {
     text
 }
 
-fn format_measures(measures: &Measures) -> String {
-    let lines = format_measure(Measure::Durability, measures.durability.as_ref(), describe_write_losses)
+/// If the report has an account of losses, the measure `durability` does not repeat its figures.
+fn format_measures(measures: &Measures, has_loss_account: bool) -> String {
+    let describe_durability = if has_loss_account { describe_other_anomalies } else { describe_write_losses };
+    let lines = format_measure(Measure::Durability, measures.durability.as_ref(), describe_durability)
         + &format_measure(Measure::Staleness, measures.staleness.as_ref(), describe_read_staleness)
         + &format_measure(Measure::Outage, measures.outage.as_ref(), describe_outage);
     if lines.is_empty() { lines } else { format!("{}\n{lines}", style_text(HEADING, "measures")) }
@@ -140,11 +152,19 @@ fn format_measure<T>(
     format!("  {:10}  {text}\n", measure.name())
 }
 
+/// Without an account of losses, the counts come from the history alone.
 fn describe_write_losses(found: &WriteLosses) -> String {
-    let WriteLosses { acknowledged, lost, unread, dirty_reads, resurrected, failed_seen } = found;
+    let WriteLosses { acknowledged, lost, dirty_reads, .. } = found;
+    let others = describe_other_anomalies(found);
     format!(
-        "{lost} of {acknowledged} acknowledged writes lost, {unread} never read afterwards; dirty reads {dirty_reads}, \
-         resurrected {resurrected}, failed but present {failed_seen}"
+        "at least {lost} of {acknowledged} acknowledged writes lost, dirty reads at least {dirty_reads}; {others}"
+    )
+}
+
+fn describe_other_anomalies(found: &WriteLosses) -> String {
+    let WriteLosses { unread, resurrected, failed_seen, .. } = found;
+    format!(
+        "writes never read afterwards {unread}, resurrected {resurrected}, failed but present {failed_seen}"
     )
 }
 
@@ -197,13 +217,31 @@ fn format_expected_events(results: &RunResults) -> String {
     results.sometimes.iter().map(event).collect::<Vec<_>>().join(", ")
 }
 
-fn format_protocol_counters(outcome: &Outcome) -> String {
+fn format_if_reported(figures: &RunFigures, figure: OptionalFigure, value: u64) -> String {
+    if figures.reports(figure) { value.to_string() } else { NOT_REPORTED.to_owned() }
+}
+
+/// Only the verbose text has the counters that are 0, and the events of replicated logs.
+fn format_protocol_counters(outcome: &Outcome, figures: &RunFigures, verbose: bool) -> String {
+    let mut counters: Vec<(&str, u64)> = Vec::new();
+    if verbose && figures.reports(OptionalFigure::ProtocolEvents) {
+        counters.extend(outcome.protocol_events.list_counters());
+    }
+    for (name, count) in &figures.protocol_counters {
+        if (verbose || *count > 0) && !repeats_account(name) {
+            counters.push((name, *count));
+        }
+    }
+    if counters.is_empty() {
+        return String::new();
+    }
+
     let mut table = Table::default();
     table.add_heading("protocol counters", ["count"]);
-    for (name, count) in &outcome.protocol_counters {
+    for (name, count) in counters {
         table.add_row(&format!("  {}", format_counter_name(name)), [count.to_string()]);
     }
-    if outcome.protocol_counters.is_empty() { String::new() } else { format!("\n{table}") }
+    format!("\n{table}")
 }
 
 fn format_counters(outcome: &Outcome, results: &RunResults, verbose: bool) -> String {
@@ -217,7 +255,12 @@ fn format_counters(outcome: &Outcome, results: &RunResults, verbose: bool) -> St
     let mut add = |title, counters: &mut dyn Iterator<Item = (&'static str, u64)>| {
         table.add_heading(title, ["count"]);
         for (name, count) in counters.filter(|(_, count)| verbose || *count > 0) {
-            table.add_row(&format!("  {}", format_counter_name(name)), [count.to_string()]);
+            let cell = if results.not_reported.contains(&name) {
+                NOT_REPORTED.to_owned()
+            } else {
+                count.to_string()
+            };
+            table.add_row(&format!("  {}", format_counter_name(name)), [cell]);
         }
     };
     add("fault counters", &mut results.faults.faults());
@@ -320,10 +363,13 @@ mod tests {
         let json = serde_json::to_string(&convert_measures_to_json(&measures).unwrap()).unwrap();
         let expected = r#"{"outage":{"total_ms":null,"writes_ms":null,"reads_ms":null,"note":"no operation completed"}}"#;
         assert_eq!(json, expected);
-        let text = super::format_measures(&measures);
+        let text = super::format_measures(&measures, false);
         assert!(text.ends_with("\n  outage      not known: no operation completed\n"), "{text}");
         assert_eq!(
-            (convert_measures_to_json(&Measures::default()), &*super::format_measures(&Measures::default())),
+            (
+                convert_measures_to_json(&Measures::default()),
+                &*super::format_measures(&Measures::default(), false)
+            ),
             (None, "")
         );
     }
@@ -350,7 +396,7 @@ mod tests {
             (&1.5.into(), &0.02.into())
         );
         assert!(json["staleness"]["delta_ms"].is_null() && json["outage"]["reads_ms"].is_null());
-        let text = super::format_measures(&measures);
+        let text = super::format_measures(&measures, false);
         for line in [
             "  staleness   2 of 9 reads stale, at worst 1.5ms and 3 versions behind\n",
             "  outage      no operation completed for 20us, no write for 2s; no read was requested\n",

@@ -1,12 +1,89 @@
 //! Formats the result of a run, a sweep or a check as one line.
 
-use crate::check::{ConsistencyReport, Durability, Level, LevelResult, Report, Staleness, Verdict};
-use crate::run::{CheckResult, LIMITS, Outcome, PANIC};
+use super::accounts::describe_lost_writes;
+use super::figures::{FigureField, FigureGroup, RunFigures};
+use crate::base::SimTime;
+use crate::check::{
+    ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, Report, Staleness, Verdict,
+};
+use crate::run::{CheckResult, LIMITS, LIVENESS, Outcome, PANIC};
 
 /// Commands print the full reason for the verdict above the summary line.
 const MAX_LENGTH: usize = 140;
 
+/// Unless a check found a violation, the line also names lost writes and an outage that lasts to the end.
 pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
+    let verdict = summarize_verdict(outcome, expected);
+    if outcome.verdict == Verdict::Invalid {
+        return verdict;
+    }
+
+    let figures = RunFigures::new(outcome);
+    let losses =
+        describe_lost_writes(&figures).filter(|_| outcome.losses.is_some_and(|losses| losses.lost > 0));
+    let checks = outcome.checks.iter().filter(|check| check.was_check_possible());
+    let levels: Vec<&str> =
+        checks.map(|check| check.name).filter(|name| is_consistency_check(name)).collect();
+    surround_verdict(losses.as_deref(), &levels, &verdict, describe_ongoing_outage(&figures).as_deref())
+}
+
+/// Puts the losses before the sentence `verdict`, and an outage after it. `levels` has the names of the
+/// consistency checks, which did not notice the losses or permit them.
+pub(crate) fn surround_verdict(
+    losses: Option<&str>,
+    levels: &[&str],
+    verdict: &str,
+    outage: Option<&str>,
+) -> String {
+    let mut sentences = Vec::new();
+    if let Some(losses) = losses {
+        sentences.push(format_sentence(&format!("{losses}; {}", describe_checked_levels(levels))));
+    }
+    sentences.push(verdict.to_owned());
+    sentences.extend(outage.map(format_sentence));
+    sentences.join(" ")
+}
+
+pub(crate) fn describe_checked_levels(levels: &[&str]) -> String {
+    match levels {
+        [] => "no consistency level was checked".to_owned(),
+        [level] => format!("the level checked was {level}"),
+        _ => format!("the levels checked were {}", levels.join(", ")),
+    }
+}
+
+fn format_sentence(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).chain(['.']).collect()
+}
+
+fn describe_ongoing_outage(figures: &RunFigures) -> Option<String> {
+    let ongoing =
+        FigureGroup::OPERATIONS.iter().filter(|(group, _)| figures.is_set(*group, FigureField::Ongoing));
+    let operations: Vec<&str> = ongoing.map(|(_, operations)| *operations).collect();
+    (!operations.is_empty())
+        .then(|| format!("an outage of {} lasted to the end of the run", operations.join(" and ")))
+}
+
+fn is_consistency_check(name: &str) -> bool {
+    let mut promises = ConsistencyPromise::names().into_iter().filter_map(ConsistencyPromise::from_name);
+    promises.any(|promise| promise.find_check_name() == name)
+}
+
+/// Returns the time of a violation, unless the detail states it, as that of an invariant or a panic does.
+fn find_unstated_time(check: &CheckResult) -> Option<SimTime> {
+    check.at.filter(|_| check.name == LIVENESS || is_consistency_check(check.name))
+}
+
+/// Returns one line with the check, the time and the whole detail of a violation.
+pub(crate) fn format_violation_reason(check: &CheckResult) -> String {
+    let at = find_unstated_time(check).map_or(String::new(), |at| format!("at {at}: "));
+    let lines: Vec<&str> = check.detail.as_deref().unwrap_or_default().lines().map(str::trim).collect();
+    let separator = if check.name == PANIC { " " } else { "; " };
+    format!("{}: {at}{}", check.name, lines.join(separator))
+}
+
+fn summarize_verdict(outcome: &Outcome, expected: Option<bool>) -> String {
     match (outcome.verdict, outcome.checks.iter().find(|check| check.verdict == outcome.verdict)) {
         (Verdict::Valid, _) => summarize_valid_run(outcome, expected),
         (Verdict::Invalid, Some(check)) => summarize_violation(check, expected),
@@ -98,8 +175,9 @@ fn summarize_violation(check: &CheckResult, expected: Option<bool>) -> String {
     if check.name == PANIC {
         return format!("The protocol panicked {}", shorten_reason(detail));
     }
-    let when = check.at.map_or(String::new(), |at| format!(" at {at}"));
-    let detail = detail.strip_prefix(&format!("{}: ", when.trim_start())).unwrap_or(detail);
+    let when = find_unstated_time(check).map_or(String::new(), |at| format!(" at {at}"));
+    // The first line of a detail has the reason. The report above has the other lines.
+    let detail = detail.lines().next().unwrap_or_default();
     let met = if expected == Some(true) { ", as expected" } else { "" };
     format!("Violation{when}{met}: {}", shorten_reason(&format!("{}: {detail}", check.name)))
 }
@@ -121,7 +199,7 @@ fn shorten_reason(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Seed, SimTime};
+    use crate::base::Seed;
     use crate::check::{Register, check};
     use crate::history::read_jsonl;
     use crate::registry;
@@ -156,9 +234,14 @@ mod tests {
         let invalid = create_test_outcome(Verdict::Invalid, "election-safety", detail, Some(3_100_646_183));
         assert_eq!(
             summarize_run(&invalid, None),
-            "Violation at 3.100646183s: election-safety: term 15 has two leaders: n3 and n4"
+            "Violation: election-safety: at 3.100646183s: term 15 has two leaders: n3 and n4"
         );
-        assert!(summarize_run(&invalid, Some(true)).starts_with("Violation at 3.100646183s, as expected: "));
+        assert!(summarize_run(&invalid, Some(true)).starts_with("Violation, as expected: "));
+        let stalled =
+            create_test_outcome(Verdict::Invalid, LIVENESS, "no leader\nn0 is down\nn1 waits", Some(7));
+        assert_eq!(summarize_run(&stalled, None), "Violation at 0.000000007s: liveness: no leader");
+        let reason = "liveness: at 0.000000007s: no leader; n0 is down; n1 waits";
+        assert_eq!(format_violation_reason(&stalled.checks[0]), reason);
         let panicked = create_test_outcome(
             Verdict::Invalid,
             PANIC,

@@ -29,11 +29,11 @@ pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
 pub use guard::{has_panicked, run_guarded};
 pub use guide::{Guide, StateCoverage};
 pub use interrupt::{INTERRUPTED_CODE, Interrupt, Interrupted};
-pub(crate) use memory::{MEMORY_LIMIT_HINT, has_exhausted_memory, read_peak_memory};
+pub(crate) use memory::{has_exhausted_memory, read_peak_memory};
 pub(crate) use pool::{MAX_UNDELIVERED, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};
-pub use statistics::{ElectionStatistics, MeasurementStatistics, Statistics, ValueHistogram};
+pub use statistics::{ElectionStatistics, MeasurementStatistics, Statistics};
 
 use std::ops::Range;
 
@@ -42,6 +42,7 @@ use crate::base::Seed;
 #[doc(hidden)]
 pub use crate::deprecated::{Asked, Limits, Runner, climb};
 use crate::registry::Registry;
+pub use crate::report::ValueHistogram;
 use crate::run::{Outcome, Watcher};
 use crate::scenario::Scenario;
 

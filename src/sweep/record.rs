@@ -1,22 +1,29 @@
 //! The row of one run in the table of a sweep. Sweep reports use only these rows, so merged shards give the
 //! same report as a single sweep.
 
+use std::borrow::Cow;
+
 use crate::base::keys::choices;
 use crate::base::{Fork, ForkedSeed, NodeId, Seed, SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::engine::{COUNTERS, Counters};
+use crate::engine::Counters;
 use crate::history::OutcomeCounts;
 use crate::monitor::{Election, ProtocolEvents};
 use crate::report::RunResults;
+use crate::report::figures::{OptionalFigure, RunFigures, list_unreported_figures, name_counter_column};
 use crate::report::measures::{COLUMNS, RunMeasurements, collect_measured_values};
-use crate::run::{Outcome, PANIC};
+use crate::run::{Cause, Outcome, PANIC};
 
 const FIRST_COLUMNS: &str =
     "seed,verdict,failing_check,digest,events,ok,fail,info,leader_terms,liveness_demanded";
 const ELECTION_COLUMNS: [&str; 6] =
     ["election_after", "election_since_ns", "leader", "elected_ns", "followed_ns", "split"];
-/// Scripts rely on the positions of the columns. Only the column `reason` may contain a comma.
-const LAST_COLUMNS: [&str; 4] = ["end_ns", "seen", "ending", "reason"];
+/// Scripts rely on the positions of the columns, so new columns come after those of the measures.
+const ENDING_COLUMNS: [&str; 4] = ["end_ns", "seen", "ending", "reason"];
+const FAILURE_COLUMNS: [&str; 2] = ["failure_kind", "violation_ns"];
+/// The names of a protocol's counters are known only after its runs, so a row has one cell for all of them. The
+/// cell is a JSON list of names and values.
+const COUNTERS_COLUMN: &str = "protocol_counters";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Record {
@@ -38,6 +45,10 @@ pub struct Record {
     pub ending: Ending,
     pub reason: String,
     pub(crate) measures: RunMeasurements,
+    /// Failures of the same kind form a group. The kind is empty if the run passed without a violation.
+    pub failure_kind: String,
+    pub violation_time: Option<SimTime>,
+    pub(crate) figures: RunFigures,
 }
 
 choices! {
@@ -61,11 +72,14 @@ impl Ending {
 
 impl Record {
     pub fn new(outcome: &Outcome, results: &RunResults, ending: Ending, reason: &str) -> Self {
+        let failing_check = outcome.violation().map_or("", |check| check.name);
+        let cause = outcome.cause().filter(|_| ending != Ending::Differs).map(Cause::name_failure_kind);
+
         Record {
             seed: outcome.seed,
             forks: outcome.forks.clone(),
             verdict: outcome.verdict,
-            failing_check: outcome.violation().map_or(String::new(), |check| check.name.to_owned()),
+            failing_check: failing_check.to_owned(),
             digest: results.digest.clone(),
             operations: results.operations,
             leader_terms: results.leader_terms,
@@ -78,6 +92,10 @@ impl Record {
             ending,
             reason: reason.replace(['\n', '\r'], " "),
             measures: collect_measured_values(&outcome.measures),
+            failure_kind: cause
+                .unwrap_or_else(|| name_kind_without_cause(failing_check, ending, outcome.verdict)),
+            violation_time: outcome.violation().and_then(|check| check.at),
+            figures: RunFigures::new(outcome),
         }
     }
 
@@ -94,44 +112,96 @@ impl Record {
         self.has_panicked() && self.ended == SimTime::ZERO
     }
 
+    /// Returns the heading for the rows of [`Self::row`].
     pub fn format_table_heading() -> String {
-        let (events, counters) = (ProtocolEvents::default().list_counters(), Counters::default());
-        let counted = events.into_iter().chain(counters.iter()).map(|(name, _)| name);
-        let names = FIRST_COLUMNS.split(',').chain(counted).chain(ELECTION_COLUMNS).chain(LAST_COLUMNS);
-        names.chain(COLUMNS.iter().map(|column| column.1)).collect::<Vec<_>>().join(",")
+        format!("{},{COUNTERS_COLUMN}", Self::format_heading_with_counters(&[]))
+    }
+
+    /// Returns the heading of `sweep.csv`, which has a column for each of the protocol's `counters`.
+    pub(crate) fn format_heading_with_counters(counters: &[String]) -> String {
+        let mut names = vec![Self::format_earlier_heading()];
+        names.extend(FAILURE_COLUMNS.map(str::to_owned));
+        names.extend(RunFigures::list_column_names());
+        names.extend(counters.iter().map(|name| quote_cell(&name_counter_column(name)).into_owned()));
+        names.join(",")
+    }
+
+    /// The tables of earlier releases end with the columns of the measures.
+    pub(crate) fn format_earlier_heading() -> String {
+        let mut names: Vec<&str> = FIRST_COLUMNS.split(',').collect();
+        names.extend(ProtocolEvents::NAMES.map(|names| names[0]));
+        names.extend(Counters::default().iter().map(|(name, _)| name));
+        names.extend(ELECTION_COLUMNS);
+        names.extend(ENDING_COLUMNS);
+        names.extend(COLUMNS.map(|column| column.1));
+        names.join(",")
     }
 
     pub fn row(&self) -> String {
-        let (seed, Record { verdict, failing_check, digest, .. }) = (self.forked_seed(), self);
-        let OutcomeCounts { ok, fail, info } = self.operations;
-        let numbers = [self.counters.events, ok, fail, info, self.leader_terms, self.liveness_demanded];
-        let counters = self.protocol_events.list_counters().into_iter().chain(self.counters.iter());
-        let numbers = numbers.into_iter().chain(counters.map(|(_, value)| value)).map(Some);
-        let (numbers, election) = (format_numbers(numbers), format_election_fields(self.election.as_ref()));
-        let seen: String = self.seen.iter().map(|&seen| if seen { '1' } else { '0' }).collect();
-        let end = format!("{},{seen},{}", self.ended.as_ns(), self.ending);
-        let quoted = format!("\"{}\"", self.reason.replace('"', "\"\""));
-        let reason = if self.reason.contains([',', '"']) { &quoted } else { &self.reason };
-        let measures = format_numbers(self.measures);
-        format!("{seed},{verdict},{failing_check},{digest}{numbers}{election},{end},{reason}{measures}")
+        let counters = serde_json::json!(self.figures.protocol_counters).to_string();
+        format!("{},{}", self.format_row_with_counters(&[]), quote_cell(&counters))
     }
 
+    /// Returns a row for the heading of [`Self::format_heading_with_counters`].
+    pub(crate) fn format_row_with_counters(&self, counters: &[String]) -> String {
+        let Record { verdict, failing_check, digest, .. } = self;
+        let mut row = format!("{},{verdict},{},{digest}", self.forked_seed(), quote_cell(failing_check));
+
+        let OutcomeCounts { ok, fail, info } = self.operations;
+        let numbers = [self.counters.events, ok, fail, info, self.leader_terms, self.liveness_demanded];
+        let counted = self.protocol_events.list_counters().into_iter().chain(self.counters.iter());
+        row += &format_numbers(numbers.into_iter().chain(counted.map(|(_, value)| value)).map(Some));
+        row += &format_election_fields(self.election.as_ref());
+
+        let seen: String = self.seen.iter().map(|&seen| if seen { '1' } else { '0' }).collect();
+        row += &format!(",{},{seen},{},{}", self.ended.as_ns(), self.ending, quote_cell(&self.reason));
+        row += &format_numbers(self.measures);
+
+        row += &format!(",{}", quote_cell(&self.failure_kind));
+        row += &format_numbers([self.violation_time.map(SimTime::as_ns)]);
+        for cell in self.figures.format_cells() {
+            row.push(',');
+            row += &quote_cell(&cell);
+        }
+        row + &format_numbers(counters.iter().map(|name| self.figures.find_protocol_counter(name)))
+    }
+
+    /// Reads a row of this or an earlier release. A row of `sweep.csv` does not name the counters of the
+    /// protocol, so its record has none.
     pub fn parse(row: &str) -> Option<Self> {
-        let (mut protocol_events, mut counters) = (ProtocolEvents::default(), Counters::default());
-        let counts = ProtocolEvents::NAMES.len() + COUNTERS.len();
-        let (row, measures) = split_measured_values_from_row(row)?;
-        let columns = FIRST_COLUMNS.split(',').count() + counts + ELECTION_COLUMNS.len() + LAST_COLUMNS.len();
-        let mut fields = row.splitn(columns, ',');
-        let ForkedSeed { seed, forks } = fields.next()?.parse().ok()?;
-        let verdict = Verdict::from_name(fields.next()?)?;
-        let (failing_check, digest) = (fields.next()?.to_owned(), fields.next()?.to_owned());
-        let mut number = || fields.next()?.parse().ok();
-        counters.events = number()?;
+        let cells = split_row(row)?;
+        let mut cells = cells.iter().map(String::as_str).peekable();
+        let mut record = Self::parse_earlier_columns(&mut cells)?;
+        if cells.peek().is_none() {
+            record.fill_in_missing_columns();
+            return Some(record);
+        }
+
+        cells.next()?.clone_into(&mut record.failure_kind);
+        record.violation_time = parse_number(cells.next()?)?.map(SimTime::from_ns);
+        record.figures = RunFigures::parse_cells(&mut cells)?;
+        if let Some(counters) = cells.next().filter(|cell| parse_number(cell).is_none()) {
+            record.figures.protocol_counters = serde_json::from_str(counters).ok()?;
+        }
+        Some(record)
+    }
+
+    fn parse_earlier_columns<'a>(cells: &mut impl Iterator<Item = &'a str>) -> Option<Self> {
+        let ForkedSeed { seed, forks } = cells.next()?.parse().ok()?;
+        let verdict = Verdict::from_name(cells.next()?)?;
+        let failing_check = cells.next()?.to_owned();
+        let digest = cells.next()?.to_owned();
+
+        let mut number = || cells.next()?.parse().ok();
+        let mut counters = Counters { events: number()?, ..Counters::default() };
         let operations = OutcomeCounts { ok: number()?, fail: number()?, info: number()? };
-        let (leader_terms, liveness_demanded) = (number()?, number()?);
+        let leader_terms = number()?;
+        let liveness_demanded = number()?;
+        let mut protocol_events = ProtocolEvents::default();
         for value in protocol_events.values_mut().into_iter().chain(counters.values_mut()) {
             *value = number()?;
         }
+
         // Rust evaluates struct fields in source order, which must match the order of the columns.
         Some(Record {
             seed,
@@ -144,13 +214,34 @@ impl Record {
             liveness_demanded,
             protocol_events,
             counters,
-            election: parse_election_fields(ELECTION_COLUMNS.map(|_| fields.next().unwrap_or_default()))?,
-            ended: SimTime::from_ns(fields.next()?.parse().ok()?),
-            seen: fields.next()?.bytes().map(|byte| byte == b'1').collect(),
-            ending: Ending::from_name(fields.next()?)?,
-            reason: unquote_csv_field(fields.next()?),
-            measures,
+            election: parse_election_fields(ELECTION_COLUMNS.map(|_| cells.next().unwrap_or_default()))?,
+            ended: SimTime::from_ns(cells.next()?.parse().ok()?),
+            seen: cells.next()?.bytes().map(|byte| byte == b'1').collect(),
+            ending: Ending::from_name(cells.next()?)?,
+            reason: cells.next()?.to_owned(),
+            measures: parse_measured_values(cells)?,
+            failure_kind: String::new(),
+            violation_time: None,
+            figures: RunFigures::default(),
         })
+    }
+
+    /// Completes the record of an earlier release.
+    fn fill_in_missing_columns(&mut self) {
+        self.failure_kind = name_kind_without_cause(&self.failing_check, self.ending, self.verdict);
+
+        let Record { leader_terms, protocol_events, counters, election, .. } = *self;
+        let outcome = Outcome { leader_terms, protocol_events, counters, election, ..Outcome::default() };
+        self.figures.not_reported = list_unreported_figures(&outcome);
+        self.figures.not_reported.push(OptionalFigure::ProtocolCounters);
+    }
+}
+
+fn name_kind_without_cause(failing_check: &str, ending: Ending, verdict: Verdict) -> String {
+    match ending {
+        Ending::Differs => ending.to_string(),
+        Ending::Failed if failing_check.is_empty() => format!("unexpected/{verdict}"),
+        _ => failing_check.to_owned(),
     }
 }
 
@@ -164,18 +255,35 @@ fn parse_number(field: &str) -> Option<Option<u64>> {
     if field.is_empty() { Some(None) } else { field.parse().ok().map(Some) }
 }
 
-fn split_measured_values_from_row(row: &str) -> Option<(&str, RunMeasurements)> {
-    let mut fields = row.rsplitn(COLUMNS.len() + 1, ',');
-    let mut cells = [None; COLUMNS.len()];
-    for cell in cells.iter_mut().rev() {
-        *cell = parse_number(fields.next()?)?;
+fn parse_measured_values<'a>(cells: &mut impl Iterator<Item = &'a str>) -> Option<RunMeasurements> {
+    let mut values = [None; COLUMNS.len()];
+    for value in &mut values {
+        *value = parse_number(cells.next()?)?;
     }
-    Some((fields.next()?, cells))
+    Some(values)
 }
 
-fn unquote_csv_field(reason: &str) -> String {
-    let quoted = reason.strip_prefix('"').and_then(|reason| reason.strip_suffix('"'));
-    quoted.map_or(reason.to_owned(), |quoted| quoted.replace("\"\"", "\""))
+fn quote_cell(text: &str) -> Cow<'_, str> {
+    if text.contains([',', '"']) { format!("\"{}\"", text.replace('"', "\"\"")).into() } else { text.into() }
+}
+
+/// Returns `None` if the row ends within quotes.
+fn split_row(row: &str) -> Option<Vec<String>> {
+    let mut cells = Vec::new();
+    let mut cell = String::new();
+    let mut is_quoted = false;
+    let mut characters = row.chars().peekable();
+    while let Some(character) = characters.next() {
+        match character {
+            '"' if is_quoted && characters.next_if_eq(&'"').is_some() => cell.push('"'),
+            '"' => is_quoted = !is_quoted,
+            ',' if !is_quoted => cells.push(std::mem::take(&mut cell)),
+            _ => cell.push(character),
+        }
+    }
+
+    cells.push(cell);
+    (!is_quoted).then_some(cells)
 }
 
 fn format_election_fields(election: Option<&Election>) -> String {
@@ -250,6 +358,14 @@ mod tests {
             ending: Ending::ALL[ending % 4],
             reason: reason.replace(['\n', '\r'], " "),
             measures: std::array::from_fn(|_| Some(next()).filter(|number| number % 4 > 0)),
+            failure_kind: "election-safety/two-leaders".to_owned(),
+            violation_time: numbers.get(2).copied().map(SimTime::from_ns),
+            figures: RunFigures {
+                values: std::array::from_fn(|_| Some(next()).filter(|number| number % 4 > 0)),
+                part_name: Some("shard, \"or\" part".to_owned()),
+                not_reported: OptionalFigure::ALL[..ending % 4].to_vec(),
+                protocol_counters: vec![(reason.to_owned(), next()), ("failovers".to_owned(), next())],
+            },
         }
     }
 
@@ -273,7 +389,7 @@ mod tests {
     #[test]
     fn table_heading_names_each_column() {
         let row = create_test_record(&[1], vec![], 0, "").row();
-        assert_eq!(Record::format_table_heading().split(',').count(), row.split(',').count());
+        assert_eq!(Record::format_table_heading().split(',').count(), split_row(&row).unwrap().len());
     }
 
     #[test]
@@ -293,12 +409,14 @@ mod tests {
     }
 
     #[test]
-    fn measures_are_parsed_from_the_end_of_a_row() {
-        let mut cells = [None; COLUMNS.len()];
-        (cells[1], cells[8]) = (Some(3), Some(u64::MAX));
-        let row = format!("why, it is \"said\"{}", format_numbers(cells));
-        assert_eq!(split_measured_values_from_row(&row), Some(("why, it is \"said\"", cells)));
-        assert_eq!(split_measured_values_from_row(&row[4..].replace('3', "x")), None);
-        assert_eq!(split_measured_values_from_row(&format_numbers(cells)[1..]), None, "a field is missing");
+    fn row_of_sweep_csv_has_a_cell_for_each_counter() {
+        let record = create_test_record(&[5], vec![], 0, "");
+        let counters = ["failovers", "absent"].map(str::to_owned);
+        let row = record.format_row_with_counters(&counters);
+        assert!(row.ends_with(",5,"), "{row}");
+
+        let heading = Record::format_heading_with_counters(&counters);
+        assert!(heading.ends_with(",protocol_counters_failovers,protocol_counters_absent"), "{heading}");
+        assert_eq!(Record::parse(&row).unwrap().figures.values, record.figures.values);
     }
 }

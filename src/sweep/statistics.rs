@@ -1,7 +1,5 @@
 //! Statistics of many runs: verdicts, medians, fault coverage, elections and measures.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Map, Value, json};
 
 use super::FaultCoverage;
@@ -9,58 +7,11 @@ use crate::base::{ForkedSeed, SimDuration};
 use crate::check::{Measure, Verdict};
 use crate::engine::COUNTERS;
 use crate::monitor::{Election, ProtocolEvents};
+use crate::report::figures::{NOT_REPORTED, OptionalFigure};
 use crate::report::measures::{COLUMNS, MeasureColumn, RunMeasurements};
 use crate::report::palette::{self, style_text};
 use crate::report::summary_line::pluralize;
-use crate::report::{Table, format_counter_name};
-
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct ValueHistogram {
-    counts: BTreeMap<u64, u64>,
-    total: u64,
-    sum: u128,
-    max: u64,
-}
-
-const KEPT_BINARY_DIGITS: u32 = 12;
-
-impl ValueHistogram {
-    /// Rounding limits the size of the histogram. The rounding error of a quantile is below 0.05 %.
-    pub fn add(&mut self, value: u64, is_rounded: bool) {
-        let length = u64::BITS - value.leading_zeros();
-        let cut = if is_rounded { length.saturating_sub(KEPT_BINARY_DIGITS) } else { 0 };
-        *self.counts.entry(value >> cut << cut).or_insert(0) += 1;
-        self.total += 1;
-        self.sum += u128::from(value);
-        self.max = self.max.max(value);
-    }
-
-    pub fn median(&self) -> Option<u64> {
-        self.calculate_quantile(500)
-    }
-
-    pub fn calculate_quantile(&self, per_mille: u64) -> Option<u64> {
-        self.calculate_quantile_with_missing_values(per_mille, self.total)
-    }
-
-    /// `total` includes the unknown values, which count as larger than all known values.
-    pub fn calculate_quantile_with_missing_values(&self, per_mille: u64, total: u64) -> Option<u64> {
-        let rank = (u128::from(total) * u128::from(per_mille)).div_ceil(1_000).max(1);
-        let mut before = 0;
-        self.counts.iter().find_map(|(&value, &count)| {
-            before += u128::from(count);
-            (before >= rank).then_some(value)
-        })
-    }
-
-    pub fn count_nonzero(&self) -> u64 {
-        self.total - self.counts.get(&0).copied().unwrap_or(0)
-    }
-
-    pub fn calculate_nonzero_share(&self) -> f64 {
-        calculate_ratio(self.count_nonzero(), self.total)
-    }
-}
+use crate::report::{FigureStatistics, Table, ValueHistogram, format_counter_name};
 
 fn calculate_ratio(part: u64, whole: u64) -> f64 {
     if whole == 0 { 0.0 } else { part as f64 / whole as f64 }
@@ -75,6 +26,7 @@ pub struct Statistics {
     counters: [Vec<(&'static str, ValueHistogram)>; 3],
     pub elections: ElectionStatistics,
     pub measures: MeasurementStatistics,
+    pub(crate) figures: FigureStatistics,
 }
 
 type CounterList<'a> = &'a [(&'static str, u64)];
@@ -160,7 +112,11 @@ impl Statistics {
         let counts = [(Verdict::Valid, *valid), (Verdict::Invalid, *invalid), (Verdict::Unknown, *unknown)];
         let (counts, elections) = (counts.map(part).join(", "), self.elections.create_election_table());
         let seeds = pluralize(runs, "seed", "seeds");
-        format!("{seeds}: {counts}\n\n{}{elections}", self.create_counter_table(injected, all_faults))
+        let figures = self.figures.format_tables();
+        format!(
+            "{seeds}: {counts}\n\n{figures}\n{}{elections}",
+            self.create_counter_table(injected, all_faults)
+        )
     }
 
     fn create_counter_table(&self, injected: &[FaultCoverage], all_faults: bool) -> Table {
@@ -171,9 +127,22 @@ impl Statistics {
         let [work, events, faults] = &self.counters;
         let mut table = Table::default();
         table.add_heading("a run", ["median"]);
-        work.iter().for_each(|(name, tally)| table.add_row(&label(name), [median(tally)]));
+        for (name, tally) in work {
+            let figure = OptionalFigure::from_name(&name.replace(' ', "_"));
+            let is_reported = figure.is_none_or(|figure| self.figures.reports(figure));
+            table.add_row(&label(name), [if is_reported { median(tally) } else { NOT_REPORTED.to_owned() }]);
+        }
+
+        // The share of runs that checked liveness matters most if it is 0.
+        let is_protocol_event = |name: &str| ProtocolEvents::NAMES.iter().any(|names| names[0] == name);
+        let has_events = self.figures.reports(OptionalFigure::ProtocolEvents);
         table.add_heading("protocol events", ["median", "in runs"]);
-        events.iter().for_each(|(name, tally)| table.add_row(&label(name), median_and_share(tally)));
+        for (name, tally) in events {
+            if !is_protocol_event(name) || tally.count_nonzero() > 0 || (all_faults && has_events) {
+                table.add_row(&label(name), median_and_share(tally));
+            }
+        }
+
         table.add_heading("fault counters", ["median", "in runs"]);
         let is_shown = |(name, tally): &&(&str, ValueHistogram)| {
             all_faults || tally.count_nonzero() > 0 || injected.iter().any(|fault| fault.counter == *name)
@@ -362,12 +331,20 @@ impl MeasurementStatistics {
     }
 
     pub fn create_measurement_table(&self, requested: &[Measure]) -> Table {
+        self.create_table_without(requested, &[])
+    }
+
+    /// `omitted` has the names of columns in `sweep.csv`.
+    pub(crate) fn create_table_without(&self, requested: &[Measure], omitted: &[&str]) -> Table {
         let mut table = Table::default();
         for &measure in requested {
             let known = self.list_columns(measure).map(|(_, tally)| tally.total).max().unwrap_or(0);
             let heading = format!("{} (data from {known} of {} runs)", measure.name(), self.runs);
             table.add_heading(&heading, ["in runs", "p50", "p99", "max", "total"]);
-            for ((_, _, _, label, unit), tally) in self.list_columns(measure) {
+            for ((_, name, _, label, unit), tally) in self.list_columns(measure) {
+                if omitted.contains(name) {
+                    continue;
+                }
                 let mut cells = vec!["-".to_owned()];
                 if let Some(quantiles) = find_p50_p99_and_max(tally) {
                     cells = vec![tally.count_nonzero().to_string()];
@@ -389,21 +366,6 @@ fn find_p50_p99_and_max(tally: &ValueHistogram) -> Option<[u64; 3]> {
 mod tests {
     use super::*;
     use crate::base::{NodeId, SimTime};
-
-    #[test]
-    fn medians_and_percentages_are_exact() {
-        let mut tally = ValueHistogram::default();
-        assert_eq!((tally.median(), tally.calculate_nonzero_share()), (None, 0.0));
-        for value in [9, 0, 4, 4, 7, 0] {
-            tally.add(value, false);
-        }
-        assert_eq!(tally.median(), Some(4));
-        assert_eq!(
-            [0, 333, 334, 834, 999].map(|rank| tally.calculate_quantile(rank)),
-            [0, 0, 4, 9, 9].map(Some)
-        );
-        assert_eq!(tally.calculate_nonzero_share(), 4.0 / 6.0);
-    }
 
     #[test]
     fn fault_without_effect_in_most_runs_has_low_coverage() {

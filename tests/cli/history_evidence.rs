@@ -153,10 +153,7 @@ fn rollback_that_later_writes_hide_is_a_loss() {
 
     // 1309 writes are lost. On one of the five keys, a write is the first operation after the rollback.
     let text = check(&folder.read("out/cut/0x0/history.jsonl"), "--durability", 1);
-    assert!(
-        text.contains("at least 1053 of 2574 acknowledged writes; dirty reads: at least 934;"),
-        "{text}"
-    );
+    assert!(text.contains("at least 1053 of 2574 acknowledged writes; dirty reads: at least 934;"), "{text}");
 }
 
 #[test]

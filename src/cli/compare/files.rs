@@ -9,9 +9,10 @@ use serde_json::json;
 use crate::base::decode_text;
 use crate::cli::{Result, results_folder};
 use crate::compare::{
-    BY_THROUGHPUT, Comparison, ComparisonReport, LatencyEntry, MEASURES, create_html_page,
+    BY_THROUGHPUT, Comparison, ComparisonReport, ContestantResults, LatencyEntry, MEASURES, create_html_page,
     draw_comparison_charts,
 };
+use crate::report::figures::{FIGURES, FigureUnit, RunFigures, name_counter_column};
 use crate::report::{FileBatch, FileError};
 
 const JSON_FILE: &str = "compare.json";
@@ -26,7 +27,7 @@ pub(super) fn save_comparison(
 ) -> Result<Option<String>, FileError> {
     let mut draft = FileBatch::new(folder)?;
     draft.write(JSON_FILE, |file| writeln!(file, "{}", serde_json::to_string_pretty(document)?))?;
-    draft.write("compare.csv", |file| write_measure_table(document, file))?;
+    draft.write("compare.csv", |file| write_measure_table(comparison, document, file))?;
     draft.write(RUN_FILE, |file| write_table_of_runs(comparison, file))?;
     if !document.load.is_empty() {
         draft.write(LOAD_FILE, |file| {
@@ -46,13 +47,16 @@ pub(super) fn save_comparison(
     Ok(results_folder::publish_results(draft, folder, [RUN_FILE, JSON_FILE], &summary, outdated)?.1)
 }
 
-fn write_measure_table(document: &ComparisonReport, out: &mut impl Write) -> io::Result<()> {
+fn write_measure_table(
+    comparison: &Comparison,
+    document: &ComparisonReport,
+    out: &mut impl Write,
+) -> io::Result<()> {
     let mut rows = csv::Writer::from_writer(out);
     rows.write_record(["contestant", "protocol", "measure", "of", "value", "low", "high"])?;
-    let text = |value: Option<f64>| value.map_or_else(String::new, |value| value.to_string());
-    for entry in &document.contestants {
+    for (entry, contestant) in document.contestants.iter().zip(&comparison.contestants) {
         let mut row = |measure: &str, of: &str, value: Option<f64>, [low, high]: [Option<f64>; 2]| {
-            let [value, low, high] = [value, low, high].map(text);
+            let [value, low, high] = [value, low, high].map(format_cell);
             rows.write_record([&entry.name, &entry.protocol, measure, of, &value, &low, &high])
         };
         for LatencyEntry { of, mean, p50, p90, p99, p999, max, .. } in &entry.latency_ms {
@@ -64,22 +68,63 @@ fn write_measure_table(document: &ComparisonReport, out: &mut impl Write) -> io:
         for measure in &entry.measures {
             row(&measure.name, "runs", Some(measure.mean), [measure.low, measure.high])?;
         }
+        for (name, mean) in list_means_of_other_figures(contestant) {
+            row(&name, "runs", Some(mean), [None, None])?;
+        }
     }
     rows.flush()
 }
 
+fn is_measure(column: &str) -> bool {
+    MEASURES.iter().any(|measure| measure.name == column)
+}
+
+/// Returns the counters of the protocol, and the figures that are not measures. The mean of a flag is the share of
+/// the runs that have it.
+fn list_means_of_other_figures(contestant: &ContestantResults) -> Vec<(String, f64)> {
+    let mut means = Vec::new();
+    for figure in
+        FIGURES.iter().filter(|figure| matches!(figure.field.unit(), FigureUnit::Count | FigureUnit::Flag))
+    {
+        let name = figure.name_column();
+        let mean = contestant.figures.histogram(figure.group, figure.field).calculate_mean();
+        means.extend(mean.filter(|_| !is_measure(&name)).map(|mean| (name, mean)));
+    }
+    for (name, histogram) in contestant.figures.list_counters() {
+        means.extend(histogram.calculate_mean().map(|mean| (name_counter_column(name), mean)));
+    }
+    means
+}
+
+/// The measures come first. The figures and the counters of the protocols have the cells of `sweep.csv`.
 fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Result<()> {
+    let figures: Vec<String> = RunFigures::list_column_names().collect();
+    let is_own_column = |index: &usize| !figures.iter().any(|figure| figure == MEASURES[*index].name);
+    let measures: Vec<usize> = (0..MEASURES.len()).filter(is_own_column).collect();
+    let counters = comparison.list_protocol_counters();
+
+    let mut heading = vec!["seed".to_owned(), "contestant".to_owned()];
+    heading.extend(measures.iter().map(|index| MEASURES[*index].name.to_owned()));
+    heading.extend(figures.iter().cloned());
+    heading.extend(counters.iter().copied().map(name_counter_column));
     let mut rows = csv::Writer::from_writer(out);
-    let names = MEASURES.iter().map(|measure| measure.name);
-    rows.write_record(["seed", "contestant"].into_iter().chain(names))?;
+    rows.write_record(heading)?;
+
     for (place, seed) in comparison.seeds.iter().enumerate() {
         for results in &comparison.contestants {
-            let values = results.values[place].iter();
-            let values = values.map(|value| value.map_or_else(String::new, |value| value.to_string()));
-            rows.write_record([seed.to_string(), results.name.clone()].into_iter().chain(values))?;
+            let run = &results.figures_by_seed[place];
+            let mut row = vec![seed.to_string(), results.name.clone()];
+            row.extend(measures.iter().map(|index| format_cell(results.values[place][*index])));
+            row.extend(run.format_cells());
+            row.extend(counters.iter().map(|name| format_cell(run.find_protocol_counter(name))));
+            rows.write_record(row)?;
         }
     }
     rows.flush()
+}
+
+fn format_cell(value: Option<impl ToString>) -> String {
+    value.map_or_else(String::new, |value| value.to_string())
 }
 
 pub(super) fn read_baseline(path: &Path) -> Result<ComparisonReport> {

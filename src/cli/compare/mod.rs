@@ -9,15 +9,15 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::execution::FinishedRun;
-use super::output::{format_replay_command, parse_time_after_prefix};
+use super::output::format_replay_command;
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::create_progress_bar;
 use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
 use crate::compare::statistics::MIN_SAMPLE;
 use crate::compare::{
     BaselineDiff, Comparison, ComparisonReport, ContestantResults, LoadTestResult, MeasureId, Observation,
-    choose_next_request_rate, describe_contestant_differences, format_comparison_tables,
-    format_latency_under_load,
+    choose_next_request_rate, describe_contestant_differences, describe_losses_and_outages,
+    format_comparison_tables, format_latency_under_load, summarize_losses_and_outages,
 };
 use crate::history::shorten_text;
 use crate::report::palette::{BAD, FAINT, HEADING, WARNING, style_text};
@@ -242,7 +242,10 @@ fn write_comparison_report(
         if !document.load.is_empty() {
             write!(text, "\n{}", format_latency_under_load(&document.load))?;
         }
-        for (title, lines) in describe_contestant_differences(comparison) {
+        let mut sections =
+            vec![("losses, unanswered operations and outages", describe_losses_and_outages(comparison))];
+        sections.extend(describe_contestant_differences(comparison));
+        for (title, lines) in sections.into_iter().filter(|(_, lines)| !lines.is_empty()) {
             writeln!(text, "\n{}", style_text(HEADING, title))?;
             lines.iter().try_for_each(|line| writeln!(text, "  {line}"))?;
         }
@@ -270,7 +273,7 @@ fn write_comparison_report(
     let (code, verdict) = decide_verdict(runs, changes, worse);
     session.exit_code = code;
     let count = comparison.contestants.len() as u64 * comparison.runs;
-    let summary_line = format!("{count} runs compared{result}.");
+    let summary_line = format!("{count} runs compared{result}.{}", summarize_losses_and_outages(comparison));
     session.write_verdict_and_paths(&summary_line, (code, &verdict), results.map(|(folder, _)| folder), None)
 }
 
@@ -315,8 +318,7 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comp
         text += &format!("\n{}\n", style_text(BAD, title));
         let suffix = if args.protocols.is_some() { protocol } else { name };
         let named = format!("{}#{suffix}", args.scenario);
-        for (seed, reason) in &results.failures {
-            let violation = parse_time_after_prefix("Violation at ", reason);
+        for ((seed, reason), &violation) in results.failures.iter().zip(&results.violation_times) {
             let replay = format_replay_command(&named, set, *seed, violation, &args.options.out);
             text += &format!("  {seed}  {reason}\n  {}\n", style_text(FAINT, replay));
         }

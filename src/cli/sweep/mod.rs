@@ -310,9 +310,13 @@ fn run_all_seeds(
                     format!("{failed} failed  {:.0}s left", (max - watch.elapsed_seconds()).max(0.0))
                 }
             });
-            let similar = sweep.add_run(&record, regression);
+            let similar = match regression {
+                Some(known) => sweep.add_regression_run(&record, !known.has_same_digest(&record.digest)),
+                None => sweep.add_run(&record),
+            };
             let is_shown = similar == 1 || plan.options.json || session.verbose;
-            let print = || sweep.print_run_result(&record, Some(&execution), similar, session);
+            let print =
+                || sweep.print_run_result(&record, Some(&execution), regression.is_some(), similar, session);
             let printed = is_shown.then(|| bar.suspend(print)).transpose();
             // A finished run is saved even if its output line could not be printed.
             sweep.save_run_data(&record, &execution, similar)?;

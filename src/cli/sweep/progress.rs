@@ -10,15 +10,14 @@ use super::{SweepPlan, SweepScenario, SweepTable};
 use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime};
 use crate::check::Verdict;
 use crate::cli::execution::{FinishedRun, report_nondeterminism};
-use crate::cli::output::{
-    describe_expectation, format_replay_command, format_verdict, parse_time_after_prefix,
-};
+use crate::cli::output::{describe_expectation, format_replay_command, format_verdict};
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
+use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
 use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
-use crate::report::summary_line::pluralize;
-use crate::report::{FileError, Table as TextTable};
+use crate::report::summary_line::{format_violation_reason, pluralize, surround_verdict};
+use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::scenario::RequiredEvent;
-use crate::sweep::{Ending, EventCoverage, FailureKinds, FaultCoverage, Record, RegressionSeed, Statistics};
+use crate::sweep::{Ending, EventCoverage, FailureKinds, FaultCoverage, Record, Statistics};
 
 const MAX_FOLDERS: u64 = 100;
 const MAX_REGRESSIONS_OF_KIND: u64 = 10;
@@ -41,10 +40,14 @@ pub(crate) struct ScenarioSweep<'a> {
     pub(super) state_coverage: Option<String>,
     pub(super) statistics: Statistics,
     seeds: SeedCounts,
+    /// True if a run lost writes, and no check found a violation in it.
+    has_loss_without_violation: bool,
     /// Each event that the scenario requires with `[[expect]] sometimes` must occur in at least one run.
     observations: Vec<EventCoverage>,
     /// Counts regression seeds separately, because the seed range of the sweep may contain the same seeds.
     regressions: SeedCounts,
+    /// The failed regression seeds that have no row in the table.
+    failed_outside_table: BTreeSet<ForkedSeed>,
     changed_regressions: u64,
     added_regressions: u64,
     regressions_error: Option<String>,
@@ -77,7 +80,7 @@ impl SeedCounts {
         if !record.ending.is_failure() {
             return 0;
         }
-        self.first_failure.get_or_insert_with(|| (record.forked_seed(), parse_violation_time(record)));
+        self.first_failure.get_or_insert_with(|| (record.forked_seed(), record.violation_time));
         self.kinds.add(record.forked_seed(), &record.reason)
     }
 }
@@ -103,20 +106,10 @@ pub(in crate::cli) fn create_run_record(execution: &FinishedRun) -> Record {
     let reason = match outcome.violation() {
         _ if !ending.is_failure() => String::new(),
         _ if mismatch.is_some() => "not deterministic".to_owned(),
-        Some(check) => {
-            let detail = check.detail.as_deref().unwrap_or_default();
-            let at = check.at.filter(|at| !detail.contains(&at.to_string()));
-            let at = at.map_or(String::new(), |at| format!("at {at}: "));
-            format!("{}: {at}{detail}", check.name)
-        }
+        Some(check) => format_violation_reason(check),
         None => format!("{}, not as expected", outcome.verdict),
     };
     Record::new(outcome, results, ending, &reason)
-}
-
-/// A record contains the time of a violation only in the text of `reason`.
-fn parse_violation_time(record: &Record) -> Option<SimTime> {
-    parse_time_after_prefix(&format!("{}: at ", record.failing_check), &record.reason)
 }
 
 impl<'a> ScenarioSweep<'a> {
@@ -132,8 +125,10 @@ impl<'a> ScenarioSweep<'a> {
             state_coverage: None,
             statistics: Statistics::default(),
             seeds: SeedCounts::default(),
+            has_loss_without_violation: false,
             observations: subject.scenario.sometimes.iter().map(EventCoverage::new).collect(),
             regressions: SeedCounts::default(),
+            failed_outside_table: BTreeSet::new(),
             changed_regressions: 0,
             added_regressions: 0,
             regressions_error: None,
@@ -142,16 +137,31 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     /// Returns the number of similar failures, including this failure, or 0 if the run passed.
-    pub(crate) fn add_run(&mut self, record: &Record, regression: Option<&RegressionSeed>) -> u64 {
+    pub(crate) fn add_regression_run(&mut self, record: &Record, has_other_digest: bool) -> u64 {
+        self.mark_earlier_folder(record);
+        self.changed_regressions += u64::from(has_other_digest);
+        if record.ending == Ending::Failed {
+            self.failed_outside_table.insert(record.forked_seed());
+        }
+        self.regressions.add_run(record)
+    }
+
+    fn mark_earlier_folder(&mut self, record: &Record) {
         // With `[expect]`, an unknown verdict can be the expected result.
         let is_conclusive = record.verdict != Verdict::Unknown || self.subject.scenario.expect.is_some();
         if record.ending == Ending::Passed && is_conclusive {
             self.earlier_folders.entry(record.forked_seed()).and_modify(|has_passed| *has_passed = true);
         }
-        if let Some(regression) = regression {
-            self.changed_regressions += u64::from(!regression.has_same_digest(&record.digest));
-            return self.regressions.add_run(record);
+    }
+
+    /// Returns the number of similar failures, including this failure, or 0 if the run passed. The runs of
+    /// regression seeds must be added first.
+    pub(crate) fn add_run(&mut self, record: &Record) -> u64 {
+        self.mark_earlier_folder(record);
+        if record.ending == Ending::Failed {
+            self.failed_outside_table.remove(&record.forked_seed());
         }
+
         let mut work = vec![("operations ok", record.operations.ok), ("leader terms", record.leader_terms)];
         if self.verbose {
             work.extend(record.counters.list_non_fault_counters());
@@ -165,6 +175,9 @@ impl<'a> ScenarioSweep<'a> {
         self.statistics.add(record.verdict, &work, &events, &faults);
         record.election.iter().for_each(|election| self.statistics.elections.add(election));
         self.statistics.measures.add(&record.measures);
+        self.statistics.figures.add(&record.forked_seed(), &record.figures);
+        let lost = record.figures.get(FigureGroup::Losses, FigureField::Lost);
+        self.has_loss_without_violation |= lost > Some(0) && record.verdict != Verdict::Invalid;
         for (count, _) in self.observations.iter_mut().zip(&record.seen).filter(|(_, seen)| **seen) {
             count.add(record.forked_seed());
         }
@@ -176,6 +189,7 @@ impl<'a> ScenarioSweep<'a> {
         &self,
         record: &Record,
         execution: Option<&FinishedRun>,
+        is_regression: bool,
         similar: u64,
         session: &mut CommandContext,
     ) -> io::Result<()> {
@@ -191,13 +205,15 @@ impl<'a> ScenarioSweep<'a> {
         if !record.ending.is_failure() {
             let name = self.format_scenario_prefix();
             let ok = pluralize(record.operations.ok, "operation", "operations");
-            let terms = pluralize(record.leader_terms, "leader term", "leader terms");
+            let terms = match record.figures.reports(OptionalFigure::LeaderTerms) {
+                true => pluralize(record.leader_terms, "leader term", "leader terms") + ", ",
+                false => String::new(),
+            };
             let verdict = style_text(palette::choose_verdict_style(*verdict), format!("{verdict:7}"));
-            return writeln!(text, "seed {seed}  {verdict}  {name}{ok} ok, {terms}, {digest}");
+            return writeln!(text, "seed {seed}  {verdict}  {name}{ok} ok, {terms}{digest}");
         }
-        let is_regression = execution.is_some_and(|execution| execution.results.regression.is_some());
         let label = if is_regression { "regression seed" } else { "seed" };
-        let replay = self.format_replay_command(&seed, parse_violation_time(record));
+        let replay = self.format_replay_command(&seed, record.violation_time);
         writeln!(text, "{label} {seed}  {}  {replay}", style_text(BAD, reason))?;
         if let Some(mismatch) = execution.and_then(|execution| execution.mismatch.as_ref()) {
             report_nondeterminism(mismatch, text)?;
@@ -220,9 +236,7 @@ impl<'a> ScenarioSweep<'a> {
         let is_failed = record.ending == Ending::Failed;
         let is_regression = run.results.regression.is_some();
         // The table is saved with this row even if another file of the run cannot be written.
-        if !is_regression {
-            self.add_table_row(record)?;
-        }
+        self.add_table_row(record, is_regression)?;
         if is_failed && self.seeds.failures <= MAX_FOLDERS {
             let folder = self.subject.folder.join(record.forked_seed().to_string());
             results_folder::save_run_results(&folder, scenario, run)?;
@@ -243,8 +257,10 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     /// After an error, the last row of the table may be incomplete, so the table is not saved.
-    pub(crate) fn add_table_row(&mut self, record: &Record) -> Result<(), FileError> {
-        self.table.as_mut().map_or(Ok(()), |rows| rows.add_run_row(record)).inspect_err(|_| self.table = None)
+    pub(crate) fn add_table_row(&mut self, record: &Record, is_regression: bool) -> Result<(), FileError> {
+        let Some(table) = &mut self.table else { return Ok(()) };
+        let added = if is_regression { table.add_regression_row(record) } else { table.add_run_row(record) };
+        added.inspect_err(|_| self.table = None)
     }
 
     pub(crate) fn save_sweep_results(&mut self) -> Result<(), FileError> {
@@ -311,6 +327,14 @@ impl<'a> ScenarioSweep<'a> {
             "elections": self.statistics.elections.to_json(),
             "sometimes": sometimes.collect::<Value>(),
         });
+        self.add_figures_to_summary(&mut summary);
+        if !self.failed_outside_table.is_empty() {
+            summary["failed_regression_seeds"] =
+                self.failed_outside_table.iter().map(ToString::to_string).collect();
+        }
+        if !scenario.warnings.is_empty() {
+            summary["warnings"] = scenario.warnings.iter().map(convert_warning_to_json).collect();
+        }
         if self.plan.is_guided {
             summary["guided"] = true.into();
         }
@@ -318,6 +342,21 @@ impl<'a> ScenarioSweep<'a> {
             summary["measures"] = self.statistics.measures.to_json(&scenario.measures);
         }
         summary
+    }
+
+    fn add_figures_to_summary(&self, summary: &mut Value) {
+        let figures = &self.statistics.figures;
+        let [losses, outages] = figures.convert_accounts_to_json();
+        summary["losses"] = losses;
+        summary["outages"] = outages;
+
+        if let Some(counters) = figures.convert_counters_to_json() {
+            summary["protocol_counters"] = counters;
+        }
+        let not_reported = figures.list_unreported_names();
+        if !not_reported.is_empty() {
+            summary["not_reported"] = not_reported.into();
+        }
     }
 
     fn format_seed_range(&self) -> String {
@@ -356,6 +395,7 @@ impl<'a> ScenarioSweep<'a> {
             self.subject.scenario.expect.is_none() && self.explain_missing_fault_coverage().is_some();
         match (invalid, unknown) {
             (1.., _) => Verdict::Invalid,
+            _ if !self.failed_outside_table.is_empty() => Verdict::Invalid,
             _ if self.seeds.runs == 0 || lacks_coverage => Verdict::Unknown,
             (_, 1..) if (valid as f64) < MIN_VALID * self.seeds.runs as f64 => Verdict::Unknown,
             _ => Verdict::Valid,
@@ -415,13 +455,35 @@ impl<'a> ScenarioSweep<'a> {
         let first = first_failure.as_ref().map(|(seed, _)| seed);
         let unmet = self.describe_unmet_expectations();
         let expected = self.has_expected_result().map(|is_met| if is_met { Ok(()) } else { Err(&*unmet) });
-        let line = self.statistics.summarize_sweep(mismatches, expected, first);
+        let line = self.add_losses_and_outages(&self.statistics.summarize_sweep(mismatches, expected, first));
         let SeedCounts { runs, failures, mismatches, ref first_failure, .. } = self.regressions;
         let Some((seed, _)) = first_failure else { return line };
         let seeds = pluralize(runs, "regression seed", "regression seeds");
         let regressions = format!("{} of {seeds} failed; first at seed {seed}.", failures + mismatches);
         // The regression seeds run first, so `--max-failures` can end a sweep before any other seed runs.
         if self.seeds.runs == 0 { regressions } else { format!("{regressions} {line}") }
+    }
+
+    /// The line omits what only accompanies violations, because the tables above it have all figures.
+    fn add_losses_and_outages(&self, verdict: &str) -> String {
+        let figures = &self.statistics.figures;
+        let losses = figures.describe_losses().filter(|_| self.has_loss_without_violation);
+        let outage = figures.describe_ongoing_outages().filter(|_| self.statistics.invalid == 0);
+        let levels: Vec<&str> =
+            self.subject.scenario.promises.iter().map(|level| level.find_check_name()).collect();
+        surround_verdict(losses.as_deref(), &levels, verdict, outage.as_deref())
+    }
+
+    /// The table of measures does not repeat the figures that the table of losses has for all runs.
+    fn create_measurement_table(&self) -> TextTable {
+        let Statistics { measures, figures, .. } = &self.statistics;
+        let has_account = figures.histogram(FigureGroup::Losses, FigureField::Lost).total > 0;
+        let omitted: &[&str] = if has_account && !figures.has_runs_of_earlier_release() {
+            &["acknowledged", "lost", "dirty_reads"]
+        } else {
+            &[]
+        };
+        measures.create_table_without(&self.subject.scenario.measures, omitted)
     }
 
     fn write_sweep_statistics(&self, text: &mut dyn io::Write) -> io::Result<()> {
@@ -431,7 +493,7 @@ impl<'a> ScenarioSweep<'a> {
         let (name, seeds) = (style_text(HEADING, &scenario.name), self.format_seed_range());
         writeln!(text, "{name}: {}, seeds {seeds}\n\n{table}", scenario.protocol)?;
         if !scenario.measures.is_empty() {
-            writeln!(text, "{}", self.statistics.measures.create_measurement_table(&scenario.measures))?;
+            writeln!(text, "{}", self.create_measurement_table())?;
         }
         self.state_coverage.iter().try_for_each(|coverage| writeln!(text, "{coverage}"))?;
         if !scenario.sometimes.is_empty() {
@@ -472,7 +534,8 @@ impl<'a> ScenarioSweep<'a> {
         let SeedCounts { lost_histories: panics, failures, .. } = self.seeds;
         let SeedCounts { runs, failures: failed, mismatches, .. } = self.regressions;
         let why = self.regressions_error.as_deref().or(subject.why_no_regressions).filter(|_| failures > 0);
-        let path = subject.regressions.as_ref().map_or(String::new(), |path| path.display().to_string());
+        let path = subject.regressions.as_ref().map(|path| path.display().to_string());
+        let path = path.unwrap_or_else(|| "the regressions file of shard 0".to_owned());
         let panicked = pluralize(panics, "run ended in a panic and is", "runs ended in a panic and are");
         let again = format!("{} of {runs} failed again (run first, not counted above)", failed + mismatches);
         let cause = "the program or the scenario has changed since they were recorded";

@@ -2,12 +2,12 @@
 //!
 //! 1. The file header describes the sweep. Each line of the header has a name and a value.
 //! 2. The table heading has the names of the columns.
-//! 3. The table has a row for each finished seed.
-//! 4. The last line has the number of rows and a checksum.
+//! 3. The table has a row for each finished seed. In shard 0, a marked row for each regression seed comes first.
+//! 4. The last line has the number of unmarked rows and a checksum.
 
 use std::fs;
 use std::hash::Hasher;
-use std::io::Write;
+use std::io::{self, BufRead, BufReader, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
@@ -21,6 +21,7 @@ use crate::scenario::Scenario;
 use crate::sweep::Record;
 
 const FILES: [&str; 2] = ["sweep.csv", "sweep.json"];
+const REGRESSION_MARK: &str = "regression ";
 
 pub(crate) struct SweepTable {
     draft: FileBatch,
@@ -30,6 +31,8 @@ pub(crate) struct SweepTable {
     digest: Digest,
     rows: u64,
     shard: Option<(ShardHeader, u64)>,
+    /// The names of the protocol's counters in the rows so far.
+    counters: Vec<String>,
 }
 
 pub(crate) struct SavedSweep {
@@ -51,16 +54,62 @@ impl SweepTable {
         let file = draft.open(&name)?;
         let header = plan.shard.map(|(shard, all)| ShardHeader::new(plan, subject, shard, all));
         let mut lines = header.as_ref().map_or(Vec::new(), ShardHeader::format_header_lines);
-        lines.push(Record::format_table_heading());
+        lines.push(match header {
+            Some(_) => Record::format_table_heading(),
+            None => Record::format_heading_with_counters(&[]),
+        });
         let shard = header.map(|header| (header, plan.seeds.count));
-        let mut table = SweepTable { draft, folder, name, file, digest: Digest::new(), rows: 0, shard };
+        let mut table = SweepTable {
+            draft,
+            folder,
+            name,
+            file,
+            digest: Digest::new(),
+            rows: 0,
+            shard,
+            counters: Vec::new(),
+        };
         lines.iter().try_for_each(|line| table.write_table_line(line))?;
         Ok(table)
     }
 
     pub(super) fn add_run_row(&mut self, record: &Record) -> Result<(), FileError> {
         self.rows += 1;
-        self.write_table_line(&record.row())
+        for (name, _) in &record.figures.protocol_counters {
+            if !self.counters.contains(name) {
+                self.counters.push(name.clone());
+            }
+        }
+
+        // Without counters, `sweep.csv` has its final form, and `add_counter_columns` need not copy it.
+        let is_final = self.shard.is_none() && self.counters.is_empty();
+        self.write_table_line(&if is_final { record.format_row_with_counters(&[]) } else { record.row() })
+    }
+
+    /// Only a shard stores the runs of regression seeds, for `atropos merge`.
+    pub(super) fn add_regression_row(&mut self, record: &Record) -> Result<(), FileError> {
+        if self.shard.is_none() {
+            return Ok(());
+        }
+        self.write_table_line(&format!("{REGRESSION_MARK}{}", record.row()))
+    }
+
+    /// Copies the table to a new file that has a column for each counter of the protocol.
+    fn add_counter_columns(&mut self) -> Result<(), FileError> {
+        let mut draft = FileBatch::new(&self.folder)?;
+        draft.write(&self.name, |file| {
+            let rows = self.file.get_mut();
+            rows.rewind()?;
+
+            writeln!(file, "{}", Record::format_heading_with_counters(&self.counters))?;
+            for row in BufReader::new(rows).lines().skip(1) {
+                let record = Record::parse(&row?).ok_or(io::ErrorKind::InvalidData)?;
+                writeln!(file, "{}", record.format_row_with_counters(&self.counters))?;
+            }
+            Ok(())
+        })?;
+        self.draft = draft;
+        Ok(())
     }
 
     fn write_table_line(&mut self, line: &str) -> Result<(), FileError> {
@@ -73,6 +122,9 @@ impl SweepTable {
     pub(super) fn save_sweep_table(mut self, summary: &Value) -> Result<SavedSweep, FileError> {
         if let Some((header, count)) = self.shard.take() {
             return self.save_shard_results(&header, count);
+        }
+        if !self.counters.is_empty() {
+            self.add_counter_columns()?;
         }
         self.draft.write(FILES[1], |file| writeln!(file, "{summary}"))?;
         let SweepTable { draft, folder, .. } = self;
@@ -203,6 +255,8 @@ pub(crate) struct ShardFile {
     pub(crate) path: String,
     pub(crate) header: ShardHeader,
     pub(crate) records: Vec<Record>,
+    /// The runs of the seeds in the regressions file.
+    pub(crate) regressions: Vec<Record>,
     pub(crate) expected_records: u64,
 }
 
@@ -215,10 +269,13 @@ impl ShardFile {
         let last = lines.pop().filter(|_| text.ends_with('\n')).ok_or_else(|| damaged("it is truncated"))?;
         let mut digest = Digest::new();
         lines.iter().for_each(|line| digest.write(line.as_bytes()));
-        let heading = Record::format_table_heading();
-        let place = lines.iter().position(|line| *line == heading);
+        let headings = [Record::format_table_heading(), Record::format_earlier_heading()];
+        let place = lines.iter().position(|line| headings.iter().any(|heading| heading == line));
         let place = place.ok_or_else(|| damaged("it was written by another version"))?;
-        let (header, rows) = (&lines[..place], &lines[place + 1..]);
+        let header = &lines[..place];
+        let rows = &lines[place + 1..];
+        let regressions: Vec<&str> = rows.iter().map_while(|row| row.strip_prefix(REGRESSION_MARK)).collect();
+        let rows = &rows[regressions.len()..];
         if last != format!("end,{},{digest}", rows.len()) {
             return Err(damaged("its checksum is wrong"));
         }
@@ -239,13 +296,17 @@ impl ShardFile {
             return Err(format!("{origin}, but this version is {}: run the shards again", format_version()));
         }
         let own = seeds.select_seeds_of_shard(*shard, header.is_guided);
-        let records: Option<Vec<Record>> = rows.iter().map(|row| Record::parse(row)).collect();
-        let records = records.ok_or_else(|| damaged("it has an invalid row"))?;
+        let parse_rows = |rows: &[&str]| {
+            let records: Option<Vec<Record>> = rows.iter().map(|row| Record::parse(row)).collect();
+            records.ok_or_else(|| damaged("it has an invalid row"))
+        };
+        let records = parse_rows(rows)?;
+        let regressions = parse_rows(&regressions)?;
         let own_seeds = (0..own.count).take(records.len()).map(|index| own.seed(index));
         if !records.iter().map(|record| record.forked_seed().last_seed()).eq(own_seeds) {
             return Err(damaged("its seeds do not match its name"));
         }
-        Ok(ShardFile { path: shown, header, records, expected_records: own.count })
+        Ok(ShardFile { path: shown, header, records, regressions, expected_records: own.count })
     }
 
     pub(crate) fn has_all_seeds(&self) -> bool {

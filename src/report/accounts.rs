@@ -1,0 +1,80 @@
+//! Describes the lost writes and the outages of one run in words.
+
+use std::fmt::Display;
+
+use super::figures::FigureField::{
+    Acknowledged, AffectedKeys, AffectedPercent, Count, DirtyReads, Keys, Longest, LongestPart, LongestStart,
+    Lost, LowerBound, Ongoing,
+};
+use super::figures::FigureGroup::{self, Losses, Outages};
+use super::figures::{FigureUnit, NOT_REPORTED, RunFigures};
+use super::palette::{HEADING, style_text};
+use super::summary_line::pluralize;
+use crate::base::SimDuration;
+
+/// Clients asked for only reads, or only writes.
+pub(super) const NONE_REQUESTED: &str = "none requested";
+
+pub(super) fn format_accounts(figures: &RunFigures) -> String {
+    let losses = describe_losses_and_dirty_reads(figures).unwrap_or_else(|| NOT_REPORTED.to_owned());
+
+    let mut text = format!("{}\n", style_text(HEADING, "losses and outages"));
+    text += &format!("  {:17}  {losses}\n", "losses");
+    for (group, operations) in FigureGroup::OPERATIONS {
+        text +=
+            &format!("  {:17}  {}\n", format!("outages of {operations}"), describe_outages(figures, group));
+    }
+    text
+}
+
+fn describe_losses_and_dirty_reads(figures: &RunFigures) -> Option<String> {
+    let is_bound = figures.is_set(Losses, LowerBound);
+    let dirty_reads = pluralize(figures.get(Losses, DirtyReads)?, "dirty read", "dirty reads");
+    let source = if is_bound { "; only the history is known" } else { "" };
+    Some(format!("{}, {}{source}", describe_lost_writes(figures)?, prefix_lower_bound(is_bound, dirty_reads)))
+}
+
+/// Returns a text such as "at least 3 of 90 acknowledged writes lost".
+pub(super) fn describe_lost_writes(figures: &RunFigures) -> Option<String> {
+    let lost = prefix_lower_bound(figures.is_set(Losses, LowerBound), figures.get(Losses, Lost)?);
+    Some(format!("{lost} of {} acknowledged writes lost", figures.get(Losses, Acknowledged)?))
+}
+
+fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
+    let count = match figures.get(group, Count) {
+        None if figures.get(Outages, Longest).is_some() => return NONE_REQUESTED.to_owned(),
+        None => return NOT_REPORTED.to_owned(),
+        Some(0) => return "none".to_owned(),
+        Some(count) => count,
+    };
+
+    let mut text = format!("{count}, the longest {}", describe_longest_outage(figures, group));
+    if figures.is_set(group, Ongoing) && !figures.is_set(group, LowerBound) {
+        text += "; another lasted to the end of the run";
+    }
+    if let [Some(percent), Some(affected), Some(keys)] =
+        [AffectedPercent, AffectedKeys, Keys].map(|field| figures.get(group, field))
+    {
+        let percent = FigureUnit::Percent.format_for_table(percent);
+        text += &format!("; {affected} of {} affected ({percent} %)", pluralize(keys, "key", "keys"));
+    }
+    text
+}
+
+/// Returns a text such as "at least 70s in shard 2, from 20s to the end of the run".
+pub(super) fn describe_longest_outage(figures: &RunFigures, group: FigureGroup) -> String {
+    let read_duration = |field| SimDuration::from_ns(figures.get(group, field).unwrap_or(0));
+    let is_ongoing = figures.is_set(group, LowerBound);
+
+    let duration = prefix_lower_bound(is_ongoing, read_duration(Longest));
+    let place = match figures.get(group, LongestPart) {
+        Some(part) => format!("{} {part}", figures.part_name.as_deref().unwrap_or("part")),
+        None => "the whole cluster".to_owned(),
+    };
+    let end = if is_ongoing { " to the end of the run" } else { "" };
+    format!("{duration} in {place}, from {}{end}", read_duration(LongestStart))
+}
+
+pub(crate) fn prefix_lower_bound(is_lower_bound: bool, value: impl Display) -> String {
+    if is_lower_bound { format!("at least {value}") } else { value.to_string() }
+}
