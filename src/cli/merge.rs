@@ -43,11 +43,16 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
     let sweeps = read_shard_files(&paths)?;
     // From here on there are `.partial` files, which the default effect of a signal would leave behind.
     session.interrupt.listen_for_signals()?;
-    for shards in &sweeps {
+    for (merged, shards) in sweeps.iter().enumerate() {
         match merge_shards_of_sweep(args, shards, sweeps.len() > 1, session) {
             // If stdout is closed, the tables of the remaining sweeps are still written.
             Err(CommandError::ClosedPipe) => result = Err(CommandError::ClosedPipe),
-            merged => merged?,
+            Err(CommandError::Interrupted) if merged > 0 => {
+                let _ = writeln!(session.err, "interrupted after {merged} of {} scenarios", sweeps.len());
+                session.exit_code = ExitCode::Interrupted;
+                break;
+            }
+            other => other?,
         }
     }
     result
@@ -117,7 +122,9 @@ fn merge_shards_of_sweep(
     let rows = shards.iter().flat_map(|shard| &shard.records).map(|record| (record, false));
     let mut runs = Vec::new();
     for (record, is_regression) in regressions.chain(rows) {
-        stop_if_interrupted(session)?;
+        if session.interrupt.is_interrupted() {
+            return Err(CommandError::Interrupted);
+        }
         let similar =
             if is_regression { sweep.add_regression_run(record, false) } else { sweep.add_run(record) };
         sweep.add_table_row(record, is_regression)?;
@@ -128,7 +135,9 @@ fn merge_shards_of_sweep(
     sweep.save_sweep_results()?;
     let mut printed = Ok(());
     for (record, is_regression, similar) in runs {
-        stop_if_interrupted(session)?;
+        if session.interrupt.is_interrupted() {
+            break;
+        }
         printed =
             printed.and_then(|()| sweep.print_run_result(record, None, is_regression, similar, session));
     }
@@ -138,10 +147,6 @@ fn merge_shards_of_sweep(
     printed = printed.and_then(|()| session.choose_output_stream().write_all(missing.as_bytes()));
     // `print_report` sets the exit code, so the command calls `print_report` even after a write error.
     Ok(sweep.print_report(None, session).and(printed)?)
-}
-
-fn stop_if_interrupted(session: &CommandContext) -> Result<()> {
-    if session.interrupt.is_interrupted() { Err(CommandError::Interrupted) } else { Ok(()) }
 }
 
 /// Shard 0 also runs the failed seeds that faster shards have just added to the regressions file. The report

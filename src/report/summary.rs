@@ -221,17 +221,14 @@ fn format_if_reported(figures: &RunFigures, figure: OptionalFigure, value: u64) 
     if figures.reports(figure) { value.to_string() } else { NOT_REPORTED.to_owned() }
 }
 
-/// Only the verbose text has the counters that are 0, and the events of replicated logs.
+/// Only the verbose text has the counters that are 0.
 fn format_protocol_counters(outcome: &Outcome, figures: &RunFigures, verbose: bool) -> String {
     let mut counters: Vec<(&str, u64)> = Vec::new();
-    if verbose && figures.reports(OptionalFigure::ProtocolEvents) {
+    if figures.reports(OptionalFigure::ProtocolEvents) {
         counters.extend(outcome.protocol_events.list_counters());
     }
-    for (name, count) in &figures.protocol_counters {
-        if (verbose || *count > 0) && !repeats_account(name) {
-            counters.push((name, *count));
-        }
-    }
+    counters.extend(figures.protocol_counters.iter().map(|(name, count)| (name.as_str(), *count)));
+    counters.retain(|(name, count)| (verbose || *count > 0) && !repeats_account(name));
     if counters.is_empty() {
         return String::new();
     }

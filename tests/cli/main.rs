@@ -7,6 +7,7 @@ mod shipped;
 
 mod compare;
 mod embedded_scenarios;
+mod figures;
 mod guided;
 mod histories;
 mod histories_of_other_tools;

@@ -216,7 +216,9 @@ fn measures_are_reported_only_on_request() {
     assert!(results.get("measures").is_none());
     let sweep = folder.atropos("sweep late.toml --seeds 0..3").with(0);
     assert!(!sweep.out.contains("(data from "), "{}", sweep.out);
-    assert!(sweep_table(&folder)[1..].iter().all(|row| row.iter().rev().take(14).all(str::is_empty)));
+    let table = sweep_table(&folder);
+    let first = table[0].iter().position(|column| column == "acknowledged").unwrap();
+    assert!(table[1..].iter().all(|row| row.iter().skip(first).take(14).all(str::is_empty)));
     let summary: Value = serde_json::from_str(&folder.read("results/late/sweep.json")).unwrap();
     assert!(summary.get("measures").is_none());
     // With one requested measure, only that one is reported.

@@ -9,6 +9,20 @@ use serde_json::Value;
 const BROKEN: &str = "protocol = \"raft\"\nnodes = 3\nduration = \"9s\"\nbugs = [\"raft/vote-not-persisted\"]\n\
     [network]\nloss = 0.2\nlatency = { uniform = [\"1ms\", \"80ms\"] }\n\
     [[faults]]\nkind = \"crash\"\ntarget = \"random\"\nevery = \"130ms\"\nfor = \"20ms\"\n";
+/// The same bug, which the seed 9 finds, and the seeds 0 to 3 do not.
+const RARE: &str = r#"
+protocol = "raft"
+nodes = 5
+duration = "30s"
+bugs = ["raft/vote-not-persisted"]
+network = { latency = { uniform = ["5ms", "25ms"] }, loss = 0.05 }
+clients = { count = 4, think = "50ms" }
+raft = { election_timeout_min = "150ms", election_timeout_max = "180ms" }
+faults = [
+    { kind = "crash", target = "leader", every = "1s", for = "700ms" },
+    { kind = "crash", target = "minority", at = "1180ms", every = "100ms", for = "1ms" },
+]
+"#;
 const SCENARIO: &str = "scenarios/raft/broken.toml";
 const SEEDS: &str = "scenarios/regressions/raft/broken.seeds";
 
@@ -67,6 +81,31 @@ fn sweep_runs_recorded_regression_seeds_first() {
     // Only the first shard runs the regression seeds.
     let shard = folder.atropos("sweep raft/broken --seeds 1000..1002 --shard 1/2");
     assert!(!shard.out.contains("regression"), "{}", shard.out);
+}
+
+#[test]
+fn failed_regression_seed_makes_sweep_and_merge_invalid() {
+    let folder = Folder::new("regression-merge");
+    folder.write("votes.toml", RARE);
+    fs::create_dir_all(folder.0.join("regressions")).unwrap();
+    folder.write("regressions/votes.seeds", "0x9\n");
+
+    folder.atropos("sweep votes.toml --seeds 0..4 --regressions regressions --out whole").with(1);
+    let whole = folder.read("whole/votes/sweep.json");
+    let summary: Value = serde_json::from_str(&whole).unwrap();
+    assert_eq!(summary["verdict"], "invalid");
+    assert_eq!(summary["valid"], 4);
+    assert_eq!(summary["failed_regression_seeds"], Value::from(["0x9"]));
+
+    for (shard, code) in [(0, 1), (1, 0)] {
+        let options = format!("--shard {shard}/2 --regressions regressions --out shards");
+        folder.atropos(&format!("sweep votes.toml --seeds 0..4 {options}")).with(code);
+    }
+    let merged = folder.atropos("merge shards --out merged").with(1);
+    assert!(merged.out.contains("\nverdict  invalid; regression seeds: 1 of 1 failed\n"), "{}", merged.out);
+    assert!(merged.out.contains("regression seed 0x9  election-safety: "), "{}", merged.out);
+    assert_eq!(folder.read("merged/votes/sweep.json"), whole);
+    assert_eq!(folder.read("merged/votes/sweep.csv"), folder.read("whole/votes/sweep.csv"));
 }
 
 #[test]

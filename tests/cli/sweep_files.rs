@@ -110,6 +110,19 @@ fn interrupted_sweep_does_not_replace_complete_results() {
     );
 }
 
+#[cfg(unix)]
+#[test]
+fn interrupted_merge_leaves_no_partial_files() {
+    let folder = Folder::new("interrupted-merge");
+    folder.write("short.toml", CALM.replace("300ms", "1ms"));
+    folder.atropos("sweep short.toml --seeds 0..2500 --shard 0/1 --out shards");
+
+    // The pipe is too small for a line of each seed, so the merge is still active when the signal arrives.
+    let ended = interrupted(&folder, "merge shards -v --out merged");
+    assert_eq!(ended.status.code(), None, "the signal ends the process");
+    assert_eq!(folder.files("merged"), ["merged/short/sweep.csv", "merged/short/sweep.json"]);
+}
+
 #[test]
 fn sweep_that_ends_early_does_not_replace_complete_results() {
     let folder = Folder::new("early");

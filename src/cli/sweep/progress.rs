@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::table::SavedSweep;
 use super::{SweepPlan, SweepScenario, SweepTable};
 use crate::base::{DIGEST_SCHEME, ForkedSeed, SimTime};
-use crate::check::Verdict;
+use crate::check::{Measure, Verdict};
 use crate::cli::execution::{FinishedRun, report_nondeterminism};
 use crate::cli::output::{describe_expectation, format_replay_command, format_verdict};
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
@@ -474,16 +474,22 @@ impl<'a> ScenarioSweep<'a> {
         surround_verdict(losses.as_deref(), &levels, verdict, outage.as_deref())
     }
 
-    /// The table of measures does not repeat the figures that the table of losses has for all runs.
-    fn create_measurement_table(&self) -> TextTable {
+    /// The table does not repeat the figures of the table of losses.
+    fn format_measurement_table(&self) -> String {
         let Statistics { measures, figures, .. } = &self.statistics;
+        let requested = &self.subject.scenario.measures;
         let has_account = figures.histogram(FigureGroup::Losses, FigureField::Lost).total > 0;
-        let omitted: &[&str] = if has_account && !figures.has_runs_of_earlier_release() {
-            &["acknowledged", "lost", "dirty_reads"]
-        } else {
-            &[]
-        };
-        measures.create_table_without(&self.subject.scenario.measures, omitted)
+        if has_account && !figures.has_runs_of_earlier_release() {
+            return measures
+                .create_table_without(requested, &["acknowledged", "lost", "dirty_reads"])
+                .to_string();
+        }
+
+        let mut text = measures.create_measurement_table(requested).to_string();
+        if requested.contains(&Measure::Durability) {
+            text += "the lost writes and dirty reads of `durability` are lower bounds\n";
+        }
+        text
     }
 
     fn write_sweep_statistics(&self, text: &mut dyn io::Write) -> io::Result<()> {
@@ -493,7 +499,7 @@ impl<'a> ScenarioSweep<'a> {
         let (name, seeds) = (style_text(HEADING, &scenario.name), self.format_seed_range());
         writeln!(text, "{name}: {}, seeds {seeds}\n\n{table}", scenario.protocol)?;
         if !scenario.measures.is_empty() {
-            writeln!(text, "{}", self.create_measurement_table())?;
+            writeln!(text, "{}", self.format_measurement_table())?;
         }
         self.state_coverage.iter().try_for_each(|coverage| writeln!(text, "{coverage}"))?;
         if !scenario.sometimes.is_empty() {
