@@ -9,9 +9,10 @@ use super::stalls::StalledLatency;
 use super::statistics::{Interval, MeanDifference, Pairing, estimate_mean};
 use super::{MEASURES, MeasuredQuantity, Observation};
 use crate::base::{Seed, SimDuration, SimTime};
+use crate::monitor::ProtocolEvents;
 use crate::report::FigureStatistics;
 use crate::report::charts::FaultBand;
-use crate::report::figures::RunFigures;
+use crate::report::figures::{OptionalFigure, RunFigures};
 use crate::run::FaultOccurrence;
 use crate::scenario::{LocatedError, Scenario};
 
@@ -53,6 +54,7 @@ pub struct ContestantResults {
     pub values: Vec<[Option<f64>; MEASURES.len()]>,
     /// `figures_by_seed[i]` belongs to the same run as `values[i]`.
     pub(crate) figures_by_seed: Vec<RunFigures>,
+    events_by_seed: Vec<ProtocolEvents>,
     pub(crate) figures: FigureStatistics,
     /// The names of the consistency checks.
     pub(super) levels: Vec<&'static str>,
@@ -194,6 +196,7 @@ impl ContestantResults {
         self.values.push(observation.values);
         self.figures.add(&observation.seed.into(), &observation.figures);
         self.figures_by_seed.push(observation.figures.clone());
+        self.events_by_seed.push(observation.protocol_events);
         self.stalled.add_run(&observation.stalled);
         self.runs_with_skipped_faults += u64::from(observation.skipped_faults > 0);
         for timing in timings {
@@ -218,6 +221,18 @@ impl ContestantResults {
     pub fn list_latency_distributions(&self) -> impl Iterator<Item = (&str, &LatencyDistribution)> {
         let groups = self.latency_groups.iter().map(|((_, name), latencies)| (name.as_str(), latencies));
         [("all", &self.latencies)].into_iter().chain(groups)
+    }
+
+    /// Counts the event `ProtocolEvents::NAMES[event]` in the run of `values[run]`, if the protocol reports it.
+    pub(crate) fn count_events(&self, run: usize, event: usize) -> Option<u64> {
+        let (_, count) = self.events_by_seed.get(run)?.list_counters()[event];
+        self.figures.reports(OptionalFigure::ProtocolEvents).then_some(count)
+    }
+
+    pub(super) fn calculate_event_mean(&self, event: usize) -> Option<f64> {
+        let runs = self.events_by_seed.len();
+        let total: u64 = (0..runs).map(|run| self.count_events(run, event)).sum::<Option<_>>()?;
+        (runs > 0).then(|| total as f64 / runs as f64)
     }
 
     pub fn mean(&self, measure: usize) -> Option<(f64, Option<Interval>)> {

@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::statistics::{MeanDifference, Pairing};
 use super::{Comparison, ContestantResults, MEASURES, MeasureId, MeasuredQuantity, list_available_measures};
 use crate::base::SimDuration;
+use crate::monitor::ProtocolEvents;
 use crate::report::convert_warning_to_json;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -144,6 +145,13 @@ impl ContestantEntry {
             let by_seed = contestant.values.iter().map(|values| values[index]).collect();
             Some(MeasureEntry { name: measure.name.to_owned(), mean, low, high, by_seed })
         };
+        let event = |(index, names): (usize, &[&str])| {
+            let mean = contestant.calculate_event_mean(index)?;
+            let count = |run| contestant.count_events(run, index).map(|count| count as f64);
+            let by_seed = (0..contestant.values.len()).map(count).collect();
+            Some(MeasureEntry { name: names[0].to_owned(), mean, low: None, high: None, by_seed })
+        };
+        let events = ProtocolEvents::NAMES.into_iter().enumerate().filter_map(event);
         let figures = &contestant.figures;
         let [losses, outages] = figures.convert_accounts_to_json();
 
@@ -153,7 +161,7 @@ impl ContestantEntry {
             settings: contestant.settings.clone(),
             runs: RunCounts { valid, invalid, unknown, failed: contestant.failed, cut: contestant.cut },
             latency_ms: latencies.collect(),
-            measures: MEASURES.iter().enumerate().filter_map(measure).collect(),
+            measures: MEASURES.iter().enumerate().filter_map(measure).chain(events).collect(),
             losses,
             outages,
             protocol_counters: figures.convert_counters_to_json(),

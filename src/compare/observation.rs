@@ -10,6 +10,7 @@ use super::statistics::BetterDirection::{self, Less, More};
 use crate::base::{ClientId, Seed, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::history::{Completion, History, HistoryOperation};
+use crate::monitor::ProtocolEvents;
 use crate::report::figures::{Figure, FigureField, FigureGroup, OptionalFigure, RunFigures};
 use crate::run::{FaultOccurrence, Outcome};
 use crate::scenario::Scenario;
@@ -92,6 +93,7 @@ pub struct Observation {
     pub skipped_faults: u64,
     pub violation_time: Option<SimTime>,
     pub(super) figures: RunFigures,
+    pub(super) protocol_events: ProtocolEvents,
     pub(super) stalled: StalledLatency,
 }
 
@@ -119,6 +121,7 @@ impl Observation {
             skipped_faults: run.counters.misses,
             violation_time: run.violation().and_then(|check| check.at),
             figures: RunFigures::new(&run),
+            protocol_events: run.protocol_events,
             ..Observation::default()
         };
         if observation.cut.is_none() {

@@ -7,12 +7,13 @@ use super::{
     list_available_measures,
 };
 use crate::history::shorten_text;
+use crate::monitor::ProtocolEvents;
 use crate::report::accounts::prefix_lower_bound;
 use crate::report::charts::{
     Curve, OutageBar, draw_latency_by_throughput, draw_latency_distribution, draw_latency_over_time,
     draw_outage_bars, format_html_page, format_html_section, format_html_table,
 };
-use crate::report::figures::NOT_REPORTED;
+use crate::report::figures::{NOT_REPORTED, repeats_account};
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
 use crate::report::summary_line::describe_checked_levels;
 use crate::report::{Table, format_counter_name};
@@ -111,23 +112,26 @@ fn is_lower_bound(contestant: &ContestantResults, measure: usize) -> bool {
 /// The table has a row for each counter, because protocols have more counters than a line has room for.
 fn format_protocol_counters(comparison: &Comparison) -> String {
     let contestants = &comparison.contestants;
-    let mut names = comparison.list_protocol_counters();
-    names.retain(|name| {
-        contestants.iter().any(|one| one.figures.list_counters_for_text().any(|(own, _)| own == *name))
-    });
-    if names.is_empty() {
+    let mut rows: Vec<(&str, Vec<Option<f64>>)> = Vec::new();
+    for (event, names) in ProtocolEvents::NAMES.into_iter().enumerate() {
+        rows.push((names[0], contestants.iter().map(|one| one.calculate_event_mean(event)).collect()));
+    }
+    for name in comparison.list_protocol_counters().into_iter().filter(|name| !repeats_account(name)) {
+        let calculate_mean = |contestant: &ContestantResults| {
+            contestant.figures.list_counters().find(|(own, _)| *own == name)?.1.calculate_mean()
+        };
+        rows.push((name, contestants.iter().map(calculate_mean).collect()));
+    }
+    rows.retain(|(_, means)| means.iter().any(|mean| *mean > Some(0.0)));
+    if rows.is_empty() {
         return String::new();
     }
 
     let mut table = Table::default();
     table.add_heading("protocol counters", contestants.iter().map(|contestant| contestant.name.as_str()));
-    for name in names {
-        let format_cell = |contestant: &ContestantResults| {
-            let counter = contestant.figures.list_counters().find(|(own, _)| *own == name);
-            let mean = counter.and_then(|(_, histogram)| histogram.calculate_mean());
-            mean.map_or_else(|| "-".to_owned(), |mean| format!("{mean:.2}"))
-        };
-        table.add_row(&format!("  {}", format_counter_name(name)), contestants.iter().map(format_cell));
+    for (name, means) in rows {
+        let cells = means.iter().map(|mean| mean.map_or_else(|| "-".to_owned(), |mean| format!("{mean:.2}")));
+        table.add_row(&format!("  {}", format_counter_name(name)), cells);
     }
     format!("\n{table}")
 }

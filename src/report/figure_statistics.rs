@@ -94,7 +94,7 @@ impl FigureStatistics {
     }
 
     /// Omits the counters that are 0 in all runs, and those that repeat an account.
-    pub(crate) fn list_counters_for_text(&self) -> impl Iterator<Item = (&str, &ValueHistogram)> {
+    fn list_counters_for_text(&self) -> impl Iterator<Item = (&str, &ValueHistogram)> {
         self.list_counters().filter(|(name, histogram)| histogram.max > 0 && !repeats_account(name))
     }
 
@@ -241,8 +241,9 @@ fn can_sum_counter(name: &str) -> bool {
 /// Returns the minimum, the median, the 99th percentile and the maximum.
 fn find_quantiles(histogram: &ValueHistogram) -> Option<[u64; 4]> {
     let min = histogram.min?;
-    // Rounding can move a quantile below the exact minimum.
-    let [p50, p99] = [histogram.median()?, histogram.calculate_quantile(990)?].map(|value| value.max(min));
+    // Only the minimum and the maximum are not rounded down. Among less than 100 values, p99 is the maximum.
+    let p50 = histogram.median()?.max(min);
+    let p99 = if histogram.total < 100 { histogram.max } else { histogram.calculate_quantile(990)?.max(min) };
     Some([min, p50, p99, histogram.max])
 }
 

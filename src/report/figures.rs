@@ -409,6 +409,6 @@ pub(crate) fn name_counter_column(counter: &str) -> String {
     format!("protocol_counters_{counter}")
 }
 
-pub(super) fn repeats_account(counter: &str) -> bool {
+pub(crate) fn repeats_account(counter: &str) -> bool {
     REPEATED_COUNTERS.contains(&counter)
 }

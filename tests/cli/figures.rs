@@ -116,6 +116,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
             }
         }
         assert!(is_cell_equal(&compare_rows[seed]["lost_writes"], &run["losses"]["lost"]));
+        assert!(is_cell_equal(&compare_rows[seed]["leader_terms"], &run["leader_terms"]));
     }
 
     // The summaries are equal, and follow from the runs.
@@ -146,8 +147,9 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
     // The texts have one count of lost writes, and close with it and the level.
     let lost = &results[0]["losses"]["lost"];
     let acknowledged = &results[0]["losses"]["acknowledged"];
-    let sentence =
-        format!("{lost} of {acknowledged} acknowledged writes lost; the level checked was convergence. ");
+    let sentence = format!(
+        "{lost} of {acknowledged} acknowledged writes lost; the level checked was linearizable-writes. "
+    );
     assert!(
         lost.as_u64() > Some(200) && find_closing_sentence(&runs[0].err).starts_with(&sentence),
         "{}",
@@ -163,7 +165,8 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
     );
     for text in [&swept.out, &merged.out] {
         assert!(
-            find_closing_sentence(text).starts_with(&format!("{total}; the level checked was convergence. ")),
+            find_closing_sentence(text)
+                .starts_with(&format!("{total}; the level checked was linearizable-writes. ")),
             "{text}"
         );
         assert!(text.contains("\n  agency transactions ") && !text.contains("log truncations"), "{text}");
@@ -231,6 +234,20 @@ fn latencies_of_stalls_and_timeouts_are_not_ranked() {
 
     let contestants = &read_json(&folder, "results/compare/arangodb-deployments/compare.json")["contestants"];
     assert!(contestants[0]["outages"]["longest_ms"]["max"].as_f64() > Some(10_000.0), "{out}");
+}
+
+#[test]
+fn comparison_has_the_events_of_protocols_that_report_them() {
+    let folder = Folder::new("events");
+    folder.write("calm.toml", "protocol = \"raft\"\nduration = \"500ms\"\nclients.cas = 0\n");
+    let out = folder.atropos("compare calm.toml --protocols raft,abd --seeds 0..1").with(0).out;
+    let run: Value = serde_json::from_str(&folder.atropos("run calm.toml --json").with(0).out).unwrap();
+
+    let rows = read_rows(&folder, "results/calm/runs.csv");
+    assert!(is_cell_equal(&rows[0]["elections"], &run["protocol_events"]["elections"]), "{rows:?}");
+    assert!(rows[1]["elections"].is_empty() && rows[1]["leader_terms"].is_empty(), "{rows:?}");
+    assert!(out.contains("\n  elections ") && !out.contains("log truncations"), "{out}");
+    assert!(folder.read("results/calm/compare.csv").contains("\nraft,raft,elections,runs,"));
 }
 
 /// Removes the columns that the shards of earlier releases lack.

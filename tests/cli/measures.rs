@@ -138,7 +138,7 @@ fn unavailable_measures_state_the_reason() {
     let write_only = CRASH.replace("[clients]\n", "[clients]\nreads = 0\ncas = 0\n");
     let outcome = run(&format!("{write_only}{MEASURE}"), 1);
     let [durability, staleness, _] = reasons(&outcome);
-    assert_eq!(durability, (false, Some("no later read covers the writes".to_owned())));
+    assert_eq!(durability, (true, None), "the state of the nodes shows losses without a read");
     assert_eq!(staleness, (false, Some("no read has a known result".to_owned())));
     let Outage { writes, reads, .. } = self::outage(&outcome);
     assert!(writes.is_some() && reads.is_none());

@@ -12,6 +12,7 @@ use crate::compare::{
     BY_THROUGHPUT, Comparison, ComparisonReport, ContestantResults, LatencyEntry, MEASURES, create_html_page,
     draw_comparison_charts,
 };
+use crate::monitor::ProtocolEvents;
 use crate::report::figures::{FIGURES, FigureUnit, RunFigures, name_counter_column};
 use crate::report::{FileBatch, FileError};
 
@@ -105,6 +106,7 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
 
     let mut heading = vec!["seed".to_owned(), "contestant".to_owned()];
     heading.extend(measures.iter().map(|index| MEASURES[*index].name.to_owned()));
+    heading.extend(ProtocolEvents::NAMES.map(|names| names[0].to_owned()));
     heading.extend(figures.iter().cloned());
     heading.extend(counters.iter().copied().map(name_counter_column));
     let mut rows = csv::Writer::from_writer(out);
@@ -115,6 +117,9 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
             let run = &results.figures_by_seed[place];
             let mut row = vec![seed.to_string(), results.name.clone()];
             row.extend(measures.iter().map(|index| format_cell(results.values[place][*index])));
+            row.extend(
+                (0..ProtocolEvents::NAMES.len()).map(|event| format_cell(results.count_events(place, event))),
+            );
             row.extend(run.format_cells());
             row.extend(counters.iter().map(|name| format_cell(run.find_protocol_counter(name))));
             rows.write_record(row)?;
