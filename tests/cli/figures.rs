@@ -85,22 +85,10 @@ fn is_cell_equal(cell: &str, value: &Value) -> bool {
     }
 }
 
-#[test]
-fn run_sweep_merge_and_compare_report_equal_figures() {
-    let folder = Folder::new("figures");
-    folder.write("wiped.toml", WIPED_LEADER);
-    let runs = [0, 1].map(|seed| folder.atropos(&format!("run wiped.toml#wc1 --seed {seed} --json")).with(0));
-    let swept = folder.atropos("sweep wiped.toml#wc1 --seeds 0..2 --out swept").with(0);
-    for shard in 0..2 {
-        folder.atropos(&format!("sweep wiped.toml#wc1 --seeds 0..2 --shard {shard}/2 --out shards")).with(0);
-    }
-    let merged = folder.atropos("merge shards --out merged").with(0);
-    let compared = folder.atropos("compare wiped.toml --seeds 0..2 --out compared").with(0);
-
-    // Each figure of a run is a cell of both tables.
-    let results = runs.each_ref().map(|run| serde_json::from_str::<Value>(&run.out).unwrap());
-    let sweep_rows = read_rows(&folder, "swept/wiped/wc1/sweep.csv");
-    let mut compare_rows = read_rows(&folder, "compared/wiped/runs.csv");
+/// Each figure of a run is a cell in the tables of the sweep and of the comparison.
+fn assert_tables_have_each_figure(folder: &Folder, results: &[Value]) {
+    let sweep_rows = read_rows(folder, "swept/wiped/wc1/sweep.csv");
+    let mut compare_rows = read_rows(folder, "compared/wiped/runs.csv");
     compare_rows.retain(|row| row["contestant"] == "wc1");
     for (seed, run) in results.iter().enumerate() {
         let mut leaves = Vec::new();
@@ -118,6 +106,22 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
         assert!(is_cell_equal(&compare_rows[seed]["lost_writes"], &run["losses"]["lost"]));
         assert!(is_cell_equal(&compare_rows[seed]["leader_terms"], &run["leader_terms"]));
     }
+}
+
+#[test]
+fn run_sweep_merge_and_compare_report_equal_figures() {
+    let folder = Folder::new("figures");
+    folder.write("wiped.toml", WIPED_LEADER);
+    let runs = [0, 1].map(|seed| folder.atropos(&format!("run wiped.toml#wc1 --seed {seed} --json")).with(0));
+    let swept = folder.atropos("sweep wiped.toml#wc1 --seeds 0..2 --out swept").with(0);
+    for shard in 0..2 {
+        folder.atropos(&format!("sweep wiped.toml#wc1 --seeds 0..2 --shard {shard}/2 --out shards")).with(0);
+    }
+    let merged = folder.atropos("merge shards --out merged").with(0);
+    let compared = folder.atropos("compare wiped.toml --seeds 0..2 --out compared").with(0);
+
+    let results = runs.each_ref().map(|run| serde_json::from_str::<Value>(&run.out).unwrap());
+    assert_tables_have_each_figure(&folder, &results);
 
     // The summaries are equal, and follow from the runs.
     for name in ["sweep.csv", "sweep.json"] {
