@@ -72,6 +72,10 @@ impl<P: Process, C> World<P, C> {
         self.core.nodes[node.index()].flags.has_write_barrier
     }
 
+    pub(crate) fn has_default_message_size(&self) -> bool {
+        self.core.has_default_message_size == Some(true)
+    }
+
     /// Returns an upper bound of the total size of all sent messages, in bytes.
     pub(crate) fn count_sent_bytes(&self) -> u64 {
         self.core.counters.bytes_sent.wrapping_add(self.core.undeclared_bytes)

@@ -33,6 +33,8 @@ pub(super) struct EngineState<P: Process> {
     pub(super) counters: Counters,
     /// Measured size of all sent payloads that declare no size, in bytes.
     pub(super) undeclared_bytes: u64,
+    /// True while all messages between nodes had the default size. `None` before the first message.
+    pub(super) has_default_message_size: Option<bool>,
     pub(super) nodes: Vec<NodeState<P>>,
     pub(super) clients: Vec<ClientState>,
     /// True if sent messages can skip the code for faults.
@@ -105,6 +107,7 @@ impl<P: Process> EngineState<P> {
             digest: Digest::new(),
             counters: Counters::default(),
             undeclared_bytes: 0,
+            has_default_message_size: None,
             nodes: (0..world.nodes).map(|_| NodeState::new()).collect(),
             clients: (0..clients).map(|_| ClientState::default()).collect(),
             can_send_on_fast_path: false,
@@ -215,6 +218,18 @@ impl<P: Process> EngineState<P> {
         size
     }
 
+    /// A declared size can equal the default by chance, but not in all messages of a run.
+    #[inline(always)]
+    pub(super) fn measure_message_size(&mut self, message: &P::Message, copies: u64) -> u32 {
+        let size = self.measure_payload_size(message, copies);
+        if size == DEFAULT_PAYLOAD_SIZE {
+            self.has_default_message_size.get_or_insert(true);
+        } else {
+            self.has_default_message_size = Some(false);
+        }
+        size
+    }
+
     /// Counts a sent message and returns its arrival time, or `None` if the message needs the slow path.
     #[inline(always)]
     pub(super) fn find_message_arrival_time(&mut self, sent: SentMessage) -> Option<SimTime> {
@@ -240,7 +255,7 @@ impl<P: Process> EngineState<P> {
     ) {
         debug_assert!(self.can_send_on_fast_path);
         let (now, count) = (self.now, receivers.len() as u64);
-        let size = self.measure_payload_size(message, count);
+        let size = self.measure_message_size(message, count);
         let first = self.nodes[from.index()].send_counter.assign_message_indices(now, count as u32);
         increase_counter(&mut self.counters.messages_sent, count);
         increase_counter(&mut self.counters.bytes_sent, count * u64::from(size));

@@ -37,7 +37,7 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         let (core, from) = (&mut *self.core, self.node);
         core.check_receiver(from, to);
         let nth = core.nodes[from.index()].send_counter.assign_message_index(core.now);
-        let size = core.measure_payload_size(&message, 1);
+        let size = core.measure_message_size(&message, 1);
         let sent = SentMessage { link: LinkId::new(from, to), now: core.now, size, nth };
         // Each match arm creates the event in place, because a copy of a large message is expensive.
         match core.find_message_arrival_time(sent) {

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use super::figures::FigureField::{
     Acknowledged, AffectedKeys, AffectedPercent, Count, DirtyReads, Keys, Longest, LongestPart, LongestStart,
-    Lost, LowerBound, Ongoing,
+    Lost, LowerBound, MinDuration, Ongoing,
 };
 use super::figures::FigureGroup::{self, Losses, Outages};
 use super::figures::{FigureUnit, NOT_REPORTED, RunFigures};
@@ -44,7 +44,10 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
     let count = match figures.get(group, Count) {
         None if figures.get(Outages, Longest).is_some() => return NONE_REQUESTED.to_owned(),
         None => return NOT_REPORTED.to_owned(),
-        Some(0) => return "none".to_owned(),
+        Some(0) => {
+            let min = SimDuration::from_ns(figures.get(Outages, MinDuration).unwrap_or(0));
+            return format!("none of {min} or more");
+        }
         Some(count) => count,
     };
 

@@ -85,6 +85,8 @@ fields! {
     LongestPart = "longest_part", "part of the longest", Identifier;
     LongestStart = "longest_start_ms", "start of the longest, ms", Time;
     Ongoing = "ongoing", "lasted to the end", Flag;
+    MinDuration = "min_ms", "shortest outage that counts, ms", Duration;
+    Since = "since_ms", "start of the cluster, ms", Duration;
     Keys = "keys", "keys", Count;
     AffectedKeys = "affected_keys", "affected keys", Count;
     AffectedPercent = "affected_percent", "keys affected, %", Percent;
@@ -100,7 +102,7 @@ macro_rules! figures {
 
 figures! {
     Losses: Acknowledged, Lost, DirtyReads, LowerBound;
-    Outages: Longest, LowerBound, Ongoing;
+    Outages: Longest, LowerBound, Ongoing, MinDuration, Since;
     WriteOutages: Count, Longest, LowerBound, LongestPart, LongestStart, Ongoing, Keys, AffectedKeys, AffectedPercent;
     ReadOutages: Count, Longest, LowerBound, LongestPart, LongestStart, Ongoing, Keys, AffectedKeys, AffectedPercent;
 }
@@ -258,7 +260,7 @@ impl Figure {
     fn read_value(self, outcome: &Outcome) -> Option<u64> {
         match self.group {
             FigureGroup::Losses => read_loss_field(&outcome.losses?, self.field),
-            FigureGroup::Outages => read_outage_field(&combine_outages(&outcome.outages?)?, self.field),
+            FigureGroup::Outages => read_combined_outage_field(&outcome.outages?, self.field),
             FigureGroup::WriteOutages => read_outage_field(&outcome.outages?.writes?, self.field),
             FigureGroup::ReadOutages => read_outage_field(&outcome.outages?.reads?, self.field),
         }
@@ -291,12 +293,18 @@ fn read_outage_field(outages: &OutageSummary, field: FigureField) -> Option<u64>
     }
 }
 
-/// Only the fields `longest` and `is_ongoing` of the result cover both reads and writes.
-fn combine_outages(outages: &OutageAccount) -> Option<OutageSummary> {
-    let both = [outages.writes, outages.reads].into_iter().flatten();
-    let is_ongoing = both.clone().any(|summary| summary.is_ongoing);
-    let worse = both.max_by_key(|summary| summary.longest.map(|one| (one.duration, one.is_ongoing)))?;
-    Some(OutageSummary { is_ongoing, ..worse })
+fn read_combined_outage_field(outages: &OutageAccount, field: FigureField) -> Option<u64> {
+    let mut both = [outages.writes, outages.reads].into_iter().flatten();
+    match field {
+        FigureField::MinDuration => Some(outages.min_duration.as_ns()),
+        FigureField::Since => Some(outages.since.as_ns()),
+        FigureField::Ongoing => Some(u64::from(both.any(|summary| summary.is_ongoing))),
+        _ => {
+            let worse =
+                both.max_by_key(|summary| summary.longest.map(|one| (one.duration, one.is_ongoing)))?;
+            read_outage_field(&worse, field)
+        }
+    }
 }
 
 impl FigureUnit {
@@ -358,7 +366,7 @@ pub(crate) fn list_unreported_figures(outcome: &Outcome) -> Vec<OptionalFigure> 
     if !has_events && !times_elections {
         figures.push(OptionalFigure::ProtocolEvents);
     }
-    if counters.bytes_sent == default_bytes {
+    if outcome.has_default_message_size || counters.bytes_sent == default_bytes {
         figures.push(OptionalFigure::BytesSent);
     }
     figures

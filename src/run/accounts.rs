@@ -60,7 +60,6 @@ impl<P: Process> DataDescription<P> {
             first_tool_process: self.first_tool_process,
             min_duration: slow_write.max(MIN_OUTAGE).min(scenario.clients.timeout),
             first_fault: run.first_fault,
-            workload_end: scenario.end_of_workload(),
             run_end: run.ended,
         };
         let (outages, write_outages) = meter.measure(run.history, run.operations).unzip();

@@ -68,6 +68,8 @@ struct TrackedWrite {
     key: u32,
     is_acknowledged: bool,
     survives: bool,
+    /// How often the rest of the current lineage contains the write.
+    unvisited_executions: u32,
 }
 
 impl Accesses {
@@ -99,7 +101,12 @@ impl Accesses {
     fn add_write(&mut self, id: WriteId, is_acknowledged: bool) -> Option<()> {
         let position = *self.positions.get_or_insert_with(id, || self.writes.len());
         if position == self.writes.len() {
-            self.writes.push(TrackedWrite { key: id.0, is_acknowledged: false, survives: false });
+            self.writes.push(TrackedWrite {
+                key: id.0,
+                is_acknowledged: false,
+                survives: false,
+                unvisited_executions: 0,
+            });
         }
 
         let write = &mut self.writes[position];
@@ -118,10 +125,8 @@ impl Accesses {
     }
 
     fn count_losses(mut self, survivors: &[Lineage]) -> LossAccount {
-        for id in survivors.iter().flat_map(Lineage::writes) {
-            if let Some(&position) = self.positions.get(&id) {
-                self.writes[position].survives = true;
-            }
+        for lineage in survivors {
+            self.mark_survivors(lineage);
         }
 
         let acknowledged = self.writes.iter().filter(|write| write.is_acknowledged);
@@ -131,6 +136,32 @@ impl Accesses {
             lost: acknowledged.filter(|write| !write.survives).count() as u64,
             dirty_reads: read_writes.filter(|position| !self.writes[**position].survives).count() as u64,
             is_exact: true,
+        }
+    }
+
+    /// If a write was executed twice, the second execution has rolled back the writes of its key in between.
+    fn mark_survivors(&mut self, lineage: &Lineage) {
+        let latest_first: Vec<usize> =
+            lineage.writes().filter_map(|id| self.positions.get(&id).copied()).collect();
+        for &position in &latest_first {
+            self.writes[position].unvisited_executions += 1;
+        }
+
+        // For each key, the repeated write whose first execution is still ahead.
+        let mut repeated: HashTable<u32, usize> = HashTable::new();
+        for position in latest_first {
+            let write = &mut self.writes[position];
+            write.unvisited_executions -= 1;
+            if !repeated.is_empty() && repeated.get(&write.key).is_some_and(|other| *other != position) {
+                continue;
+            }
+
+            write.survives = true;
+            if write.unvisited_executions > 0 {
+                repeated.insert(write.key, position);
+            } else if !repeated.is_empty() {
+                repeated.remove(&write.key);
+            }
         }
     }
 }
@@ -185,6 +216,7 @@ mod tests {
             [("write", "1", "ok"), ("cas", "[1,2]", "ok"), ("read", "2", "ok"), ("write", "3", "ok")];
         assert_eq!(count(&history, &[1, 2, 3]), Some([3, 0, 0]));
         assert_eq!(count(&history, &[1, 3]), Some([3, 1, 1]));
+        assert_eq!(count(&history, &[1, 2, 1, 3]), Some([3, 1, 1]), "the write of 1 was executed twice");
         assert_eq!(count(&history, &[]), Some([3, 3, 1]));
     }
 

@@ -74,8 +74,6 @@ pub(super) struct OutageMeter<'a> {
     pub(super) first_tool_process: u64,
     pub(super) min_duration: SimDuration,
     pub(super) first_fault: Option<SimTime>,
-    /// Clients start no operation of their workload after this time.
-    pub(super) workload_end: SimTime,
     pub(super) run_end: SimTime,
 }
 
@@ -239,14 +237,20 @@ impl OutageMeter<'_> {
             for waits in streak.chunk_by(|(_, (_, end)), (_, (start, _))| start.since(*end) <= max_pause) {
                 let (_, (start, _)) = waits[0];
                 let (_, (_, end)) = waits[waits.len() - 1];
-                let is_last = streak[streak.len() - 1].1.1 == end;
-                let reaches_end = self.workload_end.min(self.run_end).since(end) <= max_pause;
-                let is_ongoing = is_after_last_answer && is_last && reaches_end;
+                let is_ongoing = is_after_last_answer && self.reaches_end_of_run(waits);
                 outages.push(OutagePeriod { part, start, duration: end.since(start), is_ongoing });
             }
         }
         outages.retain(|outage| outage.duration >= self.min_duration);
         outages
+    }
+
+    /// The final pause must resemble the earlier ones. After a longer pause, the shard may have recovered unseen.
+    fn reaches_end_of_run(&self, waits: &[(usize, Period)]) -> bool {
+        let pauses = waits.windows(2).map(|pair| pair[1].1.0.since(pair[0].1.1));
+        let longest_pause = pauses.max().unwrap_or_default();
+        let (_, (_, end)) = waits[waits.len() - 1];
+        self.run_end.since(end) <= MIN_LONG_PAUSE.max(longest_pause * 2)
     }
 
     /// Returns the disjoint periods in which a delayed operation waited.
@@ -345,7 +349,6 @@ mod tests {
             first_tool_process: u64::MAX,
             min_duration: SimDuration::from_ms(100),
             first_fault: None,
-            workload_end: at(end),
             run_end: at(end),
         };
         meter.measure(&history, &operations).unwrap().0.writes.unwrap()
@@ -388,6 +391,12 @@ mod tests {
         let mut writes = vec![(0, 0, 5, Kind::Ok), (0, 1_000, 5_000, Kind::Info)];
         writes.extend((1_010..5_000).step_by(500).map(|start| (0, start, start + 5, Kind::Ok)));
         assert_eq!(measure(&writes, 6_000), OutageSummary { keys: 1, ..OutageSummary::default() });
+    }
+
+    #[test]
+    fn outage_ends_when_clients_stop_asking() {
+        let writes = [(0, 0, 5, Kind::Ok), (0, 1_000, 20_000, Kind::Info)];
+        assert_eq!([20_500, 25_000].map(|end| measure(&writes, end).is_ongoing), [true, false]);
     }
 
     #[test]

@@ -26,6 +26,8 @@ pub struct Outcome {
     pub causes: Vec<Cause>,
     pub digest: Digest,
     pub counters: Counters,
+    /// True if the messages between nodes declare no `Payload::size`, so that `bytes_sent` is not a real size.
+    pub has_default_message_size: bool,
     /// Counts the terms, ballots or epochs that had a leader.
     pub leader_terms: u64,
     /// The value is 0 if the protocol has no leader.

@@ -234,6 +234,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             causes,
             digest: world.digest(),
             counters: *world.counters(),
+            has_default_message_size: world.has_default_message_size(),
             leader_terms: monitor.leader_terms(),
             leader_changes: monitor.leader_changes(),
             protocol_events: monitor.protocol_events(),

@@ -95,7 +95,7 @@ fn run(text: &str) -> Outcome {
     registry::run(&scenario, scenario.seed, &mut ())
 }
 
-fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
+fn compare_outages_with_oracle(outcome: &Outcome) {
     let mut table = Vec::new();
     let operations = outcome.history.operations().unwrap();
     write_operations_with_shards(&outcome.history, &operations, &outcome.shards, &mut table).unwrap();
@@ -104,7 +104,6 @@ fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
     let limits = Limits {
         min_duration: account.min_duration.as_ns(),
         since: account.since.as_ns(),
-        workload_end: scenario.end_of_workload().min(outcome.ended).as_ns(),
         run_end: outcome.ended.as_ns(),
     };
     for (summary, of_reads) in [(account.reads, true), (account.writes, false)] {
@@ -114,7 +113,7 @@ fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
         let longest = longest.map_or(0, |outage| outage.duration.as_ns());
         let found = Summary { count, longest, is_ongoing, affected_keys, keys };
         let expected = outage_oracle::summarize(&table, &limits, of_reads);
-        assert_eq!(found, expected, "{}, seed {}", scenario.protocol, outcome.seed);
+        assert_eq!(found, expected, "{}, seed {}", outcome.protocol, outcome.seed);
     }
 }
 
@@ -130,7 +129,7 @@ fn compare_with_oracles(seeds: Range<u64>) {
             let losses = outcome.losses.filter(|losses| losses.is_exact).unwrap();
             let expected = loss_oracle::count_losses(&outcome.history, &oracle(&trace, &outcome.history));
             assert_eq!([losses.lost, losses.dirty_reads], expected, "{cluster}, seed {seed}");
-            compare_outages_with_oracle(&scenario, &outcome);
+            compare_outages_with_oracle(&outcome);
 
             lost += losses.lost;
             outages += outcome.outages.unwrap().writes.unwrap().count;
@@ -157,7 +156,7 @@ fn check_lossless_protocols(seeds: Range<u64>) {
             let acknowledged = outcome.losses.unwrap().acknowledged;
             let expected = LossAccount { acknowledged, lost: 0, dirty_reads: 0, is_exact: true };
             assert_eq!(outcome.losses, Some(expected), "{name}, seed {seed}");
-            compare_outages_with_oracle(&scenario, &outcome);
+            compare_outages_with_oracle(&outcome);
             total += acknowledged;
         }
         println!("{name}: {} seeds, 0 of {total} writes lost", seeds.end);

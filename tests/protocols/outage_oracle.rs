@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Limits {
     pub(crate) min_duration: u64,
     pub(crate) since: u64,
-    pub(crate) workload_end: u64,
     pub(crate) run_end: u64,
 }
 
@@ -118,17 +117,21 @@ fn list_outages(rows: &[&Row], limits: &Limits) -> Vec<Outage> {
     let mut outages = Vec::new();
     for (answers, slices) in slices_by_answers {
         let max_pause = slices.iter().map(|[start, end]| end - start).sum::<u64>().max(1_000_000_000);
-        let mut current = Outage { start: slices[0][0], end: slices[0][1], is_ongoing: false };
-        for [start, end] in slices {
-            if start > current.end + max_pause {
-                outages.push(current);
-                current = Outage { start, end, is_ongoing: false };
+        let mut groups: Vec<Vec<[u64; 2]>> = Vec::new();
+        for slice in slices {
+            match groups.last_mut().filter(|group| slice[0] <= group.last().unwrap()[1] + max_pause) {
+                Some(group) => group.push(slice),
+                None => groups.push(vec![slice]),
             }
-            current.end = end;
         }
-        current.is_ongoing =
-            answers == count_answers(rows, u64::MAX) && current.end + max_pause >= limits.workload_end;
-        outages.push(current);
+
+        for group in groups {
+            let end = group.last().unwrap()[1];
+            let longest_pause = (1..group.len()).map(|at| group[at][0] - group[at - 1][1]).max().unwrap_or(0);
+            let reaches_end = end + (2 * longest_pause).max(1_000_000_000) >= limits.run_end;
+            let is_ongoing = reaches_end && answers == count_answers(rows, u64::MAX);
+            outages.push(Outage { start: group[0][0], end, is_ongoing });
+        }
     }
     outages.retain(|outage| outage.end - outage.start >= limits.min_duration);
     outages

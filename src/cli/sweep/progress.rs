@@ -81,7 +81,7 @@ impl SeedCounts {
             return 0;
         }
         self.first_failure.get_or_insert_with(|| (record.forked_seed(), record.violation_time));
-        self.kinds.add(record.forked_seed(), &record.reason)
+        self.kinds.add_with_kind(record.forked_seed(), &record.failure_kind, &record.reason)
     }
 }
 
@@ -290,9 +290,9 @@ impl<'a> ScenarioSweep<'a> {
             let counter = json!({ "median": median, "runs": runs });
             (name.replace(' ', "_"), counter)
         });
-        let kinds = self.seeds.kinds.iter().map(|kind| {
+        let kinds = self.seeds.kinds.iter_with_names().map(|(name, kind)| {
             let seeds: Vec<String> = kind.seeds.iter().map(ToString::to_string).collect();
-            json!({ "kind": kind.shape, "count": kind.count, "seeds": seeds })
+            json!({ "failure_kind": name, "kind": kind.shape, "count": kind.count, "seeds": seeds })
         });
         let sometimes = self.observations.iter().map(|EventCoverage { sometimes, runs, first }| {
             let first = first.as_ref().map(ToString::to_string);
@@ -516,9 +516,9 @@ impl<'a> ScenarioSweep<'a> {
         for (heading, kinds) in all.into_iter().filter(|(_, kinds)| kinds.iter().next().is_some()) {
             let mut table = TextTable::default();
             table.add_heading(heading, ["seeds", "first seed"]);
-            for kind in kinds.iter().take(MAX_KINDS) {
+            for (name, kind) in kinds.iter_with_names().take(MAX_KINDS) {
                 let cells = [kind.count.to_string(), kind.seeds[0].to_string()];
-                table.add_row(&format!("  {}", kind.shape), cells);
+                table.add_row(&format!("  {name}"), cells);
             }
             writeln!(text, "{table}")?;
             let count = kinds.iter().count();

@@ -7,6 +7,7 @@ use crate::process::{FinalState, Lineage};
 
 pub(super) fn list_surviving_writes(state: &FinalState<Abd>, log: &WriteLog) -> Vec<Lineage> {
     let mut highest_tags: HashTable<u32, Option<Tag>> = HashTable::new();
+    let mut listed: HashTable<(u32, i64), ()> = HashTable::new();
     let mut lineage = Lineage::default();
     for event in log.lock().expect("a run has one thread").iter() {
         // A write that arrives after a higher tag is stored nowhere. A crash can discard the event `Tagged`.
@@ -17,7 +18,9 @@ pub(super) fn list_surviving_writes(state: &FinalState<Abd>, log: &WriteLog) -> 
         };
 
         let find_highest = || state.nodes().map(|node| node.find_register(key).latest.tag).max();
-        if Some(tag) <= *highest_tags.get_or_insert_with(key, find_highest) {
+        if Some(tag) <= *highest_tags.get_or_insert_with(key, find_highest)
+            && listed.insert((key, value), ()).is_none()
+        {
             lineage.add_write(key, value);
         }
     }
