@@ -78,7 +78,6 @@ struct Totals {
     operations: u64,
     unanswered: u64,
     lost: u64,
-    discarded: u64,
     stale: u64,
     dirty: u64,
     dead: u64,
@@ -99,7 +98,7 @@ impl Totals {
             totals.lost += losses.lost;
             totals.dirty += losses.dirty_reads;
             totals.stale += staleness.stale;
-            totals.discarded += counter(&outcome, "writes_discarded");
+            assert_eq!(counter(&outcome, "writes_discarded"), losses.lost);
             totals.dead += counter(&outcome, "max_dead_partitions");
             totals.partitions += counter(&outcome, "partitions_simulated");
             totals.duplicate_resolutions += counter(&outcome, "duplicate_resolutions");
@@ -139,16 +138,18 @@ fn measure_faults(seeds: u64) -> String {
     for (fault, may_lose, has_dead) in FAULTS {
         let modes = shipped::contestants(&format!("aerospike/{fault}"), &[]);
         let [sc, ap] = [0, 1].map(|mode| Totals::measure(&modes[mode].scenario, 0..seeds));
-        assert_eq!([sc.lost, sc.stale, sc.dirty, ap.dead, ap.skew_stops], [0; 5], "{fault}");
+        assert_eq!([sc.stale, ap.dead, ap.skew_stops], [0; 3], "{fault}");
+        // A dead partition is unavailable because its disks may have lost writes.
+        assert_eq!((sc.lost > 0, sc.dirty > 0 && !has_dead), (has_dead, false), "{fault}: {sc:?}");
         assert_eq!((sc.dead > 0, sc.skew_stops > 0), (has_dead, fault == "clock-skew"), "{fault}");
-        assert!(may_lose || ap.lost + ap.discarded == 0, "{fault}: {ap:?}");
-        assert!(!may_lose || fault == "pause" || ap.discarded > 0, "{fault}: {ap:?}");
+        assert!(may_lose || ap.lost == 0, "{fault}: {ap:?}");
+        assert!(!may_lose || fault == "pause" || ap.lost > 0, "{fault}: {ap:?}");
         let percent = [&sc, &ap].map(|mode| format!("{:.1} %", mode.answered_percent()));
         let dead = sc.dead as f64 * 100.0 / sc.partitions as f64;
-        let [lost, discarded, stale, dirty] =
-            [ap.lost, ap.discarded, ap.stale, ap.dirty].map(|sum| sum as f64 / seeds as f64);
+        let [sc_lost, lost, stale, dirty] =
+            [sc.lost, ap.lost, ap.stale, ap.dirty].map(|sum| sum as f64 / seeds as f64);
         rows += &format!(
-            "| `{fault}` | {} | {dead:.0} % | {} | {lost:.1} | {discarded:.1} | {stale:.1} | {dirty:.1} |\n",
+            "| `{fault}` | {} | {dead:.0} % | {sc_lost:.1} | {} | {lost:.1} | {stale:.1} | {dirty:.1} |\n",
             percent[0], percent[1]
         );
         all.insert(fault, (sc, ap));

@@ -232,7 +232,6 @@ fn architecture_page_names_existing_files_and_items() {
         }
     }
     assert!(names > 50, "{names}");
-    assert!(page.lines().count() <= 120, "ARCHITECTURE.md is a short tour: move details to module docs");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::world::{World, select_config};
 use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket, mix_bits};
 use crate::process::{Boot, BootKind, FinalState, Process, ProcessHost, RequestId, SendTiming};
+use crate::storage::Disk;
 
 impl<P: Process, C> World<P, C> {
     pub(crate) fn inspect_final_state<T>(
@@ -25,9 +26,9 @@ impl<P: Process, C> World<P, C> {
     fn restart_in_isolation(&self, node: NodeId) -> P {
         let state = &self.core.nodes[node.index()];
         let disk = state.writes.as_ref().map(|writes| &writes.disk);
-        let is_replacement = disk.is_some_and(|disk| disk.is_empty_replacement_disk());
+        let is_replacement = disk.is_some_and(Disk::is_empty_replacement_disk);
         let kind = if is_replacement { BootKind::Replacement } else { BootKind::Restart };
-        let records = disk.map_or(Vec::new(), |disk| disk.read_durable_records());
+        let records = disk.map_or(Vec::new(), Disk::read_durable_records);
 
         let boot = Boot::new(kind, state.incarnation, records);
         let mut host = IsolatedHost { node, now: self.core.now, calls: 0 };

@@ -158,7 +158,7 @@ pub(crate) fn follow_arangodb_revisions(trace: &Trace) -> BTreeSet<Write> {
                 copies.insert((&line.place, *shard), copy.collect());
             }
             ("TookOver", &[shard, _, epoch]) => {
-                _ = leaders.entry(shard).or_default().insert(epoch, &line.place)
+                leaders.entry(shard).or_default().insert(epoch, &line.place);
             }
             _ => {}
         }
