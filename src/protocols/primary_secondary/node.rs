@@ -240,14 +240,15 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
             return Some(of_primary).filter(|quorums| !quorums.is_empty());
         }
         let mut quorums = vec![Quorum::majority("supervisors", config.supervisor_ids().collect())];
-        quorums.extend(with_data);
+        let has_data = |node: &NodeId| with_data.iter().all(|quorum| quorum.members.contains(node));
+        quorums.extend(with_data.iter().cloned());
         let assignments = available.iter().filter_map(|(_, node)| {
             let NodeRole::Supervisor { supervisor, group, .. } = &node.role else { return None };
             Some((read_stored_assignment(group)?, supervisor))
         });
         let latest = assignments.max_by_key(|(assignment, _)| assignment.map(|known| known.revision));
         if let Some((assignment, supervisor)) = latest {
-            quorums.extend(supervisor.failover_quorums(assignment));
+            quorums.extend(supervisor.failover_quorums(assignment, has_data));
         }
         Some(quorums)
     }

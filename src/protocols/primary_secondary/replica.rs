@@ -226,7 +226,7 @@ impl<M: StateMachine> Process for Replica<M> {
         let can_lead = |primary: &NodeId| match available.iter().find(|(id, _)| id == primary) {
             // Without supervisors, only an operator can replace a primary that lost its disk.
             Some((_, node)) if config.supervisors == 0 => node.has_all_data && node.primary == Some(node.id),
-            Some((_, node)) => node.leads().is_some(),
+            Some((_, node)) => node.leads().is_some() && !node.waits_for_handover(),
             None => true,
         };
         let primary = match latest.primary.filter(can_lead) {
@@ -239,12 +239,27 @@ impl<M: StateMachine> Process for Replica<M> {
             ReplicationMode::SemiSynchronous if can_refuse => config.acks as usize + 1,
             ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => 1,
         };
+
+        // A replica that lost its disk follows no primary until the supervisors have sent it the assignment.
+        let is_blank = |node: &Self| !node.has_all_data && !node.knows_assignment;
+        let can_follow = |node: &NodeId| !available.iter().any(|(id, other)| id == node && is_blank(other));
+        let list_followers = |set: NodeSet| set.iter(config.replicas).filter(can_follow).collect();
+
         let mut quorums = vec![primary];
         if config.form == ReplicationMode::InSync {
-            let members: Vec<NodeId> = latest.assignment.in_sync.iter(config.replicas).collect();
-            quorums.push(Quorum { role: "replicas", needed: members.len(), members });
+            // Secondaries may know an outdated in-sync set. Only the supervisors can change the set.
+            let leading = available.iter().find(|(id, _)| Some(*id) == latest.primary);
+            let node = leading.map_or(latest, |(_, node)| node);
+            let in_sync = node.assignment.in_sync;
+            let awaited = in_sync.union(node.awaited_secondaries());
+
+            let all = awaited.len(config.replicas);
+            quorums.push(Quorum { role: "replicas", members: list_followers(awaited), needed: all });
+            quorums.push(Quorum { role: "in-sync replicas", members: list_followers(in_sync), needed });
         }
-        quorums.push(Quorum { role: "replicas", members: config.replica_ids().collect(), needed });
+        let members = list_followers(NodeSet::from_node_count(config.replicas));
+        quorums.push(Quorum { role: "replicas", members, needed });
+
         // Only a replica with all its data can become the primary.
         let is_empty = |node: &NodeId| available.iter().any(|(id, other)| id == node && !other.has_all_data);
         let needed = config.min_replicas_for_failover() as usize;
@@ -365,6 +380,12 @@ impl<M: StateMachine> Replica<M> {
             incarnation: restarts + 1,
             last_number: (restarts + 1) << 32,
         }
+    }
+
+    /// A primary that has asked for a handover rejects writes until the supervisors respond.
+    fn waits_for_handover(&self) -> bool {
+        let hands_over = matches!(&self.role, Role::Primary(primary) if primary.handover.is_some());
+        hands_over && self.register_client.change.is_some()
     }
 
     pub(super) fn create_status_report(&self) -> ReplicaStatus {

@@ -275,15 +275,19 @@ impl Supervisor {
     }
 
     /// `assignment` is `None` if the supervisors still use the initial assignment.
-    pub(super) fn failover_quorums(&self, assignment: Option<Assignment>) -> Vec<Quorum> {
+    pub(super) fn failover_quorums(
+        &self,
+        assignment: Option<Assignment>,
+        has_data: impl Fn(&NodeId) -> bool,
+    ) -> Vec<Quorum> {
         let replicas = self.config.replicas;
         let all = Quorum { role: "replicas", members: self.config.replica_ids().collect(), needed: 1 };
         match self.config.form {
             ReplicationMode::InSync => {
                 // The new primary can drop all other replicas from the in-sync set.
                 let in_sync = assignment.unwrap_or(Assignment::initial_roles(replicas)).in_sync;
-                let members = in_sync.iter(replicas).collect();
-                let successor = Quorum { role: "in-sync replicas", members, needed: 1 };
+                let members = in_sync.iter(replicas).filter(has_data).collect();
+                let successor = Quorum { role: "in-sync replicas that hold their data", members, needed: 1 };
                 vec![successor, Quorum { needed: self.config.min_in_sync as usize, ..all }]
             }
             ReplicationMode::SemiSynchronous => {
