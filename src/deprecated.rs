@@ -105,6 +105,7 @@ pub struct Setup<P: Process, C, M> {
     pub patience: SimDuration,
 }
 
+/// Unlike `Simulation::run`, gives a run no extra time, so that callers get the same list of checks as before.
 #[deprecated(note = "use `Simulation::run`")]
 #[expect(deprecated, reason = "`Setup` is deprecated, too")]
 pub fn simulate<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
@@ -117,5 +118,9 @@ pub fn simulate<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     let simulation =
         Simulation::new(config).with_clients(clients).with_monitor(monitor).with_model_name(model);
     let simulation = simulation.with_admin_commands(admin).with_max_damaged_disks(damaged_most);
-    simulation.with_quorum(quorum).with_recovery_time(patience).run(scenario, seed, watcher)
+    simulation
+        .with_quorum(quorum)
+        .with_recovery_time(patience)
+        .without_extra_time()
+        .run(scenario, seed, watcher)
 }

@@ -2,7 +2,7 @@
 
 use super::event::Event;
 use super::world::World;
-use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration};
+use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, SimTime};
 use crate::history::Value;
 use crate::process::{AbstractState, MAX_NAMED, Process, Quorum, count_hashed_bytes, format_node_list};
 
@@ -61,6 +61,11 @@ impl<P: Process, C> World<P, C> {
     /// Returns true if a `delay` fault still holds back a message.
     pub(crate) fn has_delayed_messages(&self) -> bool {
         self.core.now < self.core.latest_delayed_arrival
+    }
+
+    /// Returns the time until which steps of clocks by `clock.poll` affect timers, or zero without such steps.
+    pub(crate) fn find_end_of_clock_steps(&self) -> SimTime {
+        self.core.clock_steps_end
     }
 
     /// Returns `None` if the node is down.
@@ -143,6 +148,29 @@ impl<P: Process, C> World<P, C> {
         self.list_all_nodes().into_iter().filter_map(describe).collect::<Vec<_>>().join("; ")
     }
 
+    /// Returns one line for each node. Of a large cluster, the leader and the unavailable nodes have priority.
+    pub(crate) fn describe_each_node(&self) -> Vec<String> {
+        let connected = self.find_largest_connected_group(&self.list_available_nodes());
+        let describe = |node: &NodeId| {
+            if let Some(reason) = self.explain_node_unavailability(*node) {
+                return format!("{node} {reason}");
+            }
+
+            let state = self.process(*node).and_then(Process::waits_for);
+            let partition = if connected.contains(node) { "" } else { ", and a partition cuts it off" };
+            format!("{node} {}{partition}", state.as_deref().unwrap_or("is running"))
+        };
+
+        let mut nodes = self.list_all_nodes();
+        let omitted = nodes.len().saturating_sub(MAX_NAMED);
+        nodes.sort_by_key(|node| (!self.is_leader(*node), connected.contains(node)));
+        nodes.truncate(MAX_NAMED);
+        nodes.sort_unstable();
+
+        let more = (omitted > 0).then(|| format!("and {omitted} more nodes"));
+        nodes.iter().map(describe).chain(more).collect()
+    }
+
     /// Returns the leader, and the available nodes that are connected to the leader.
     pub fn find_nodes_connected_to_leader(&self) -> Vec<NodeId> {
         let Some(leader) = self.leader() else { return Vec::new() };
@@ -153,12 +181,42 @@ impl<P: Process, C> World<P, C> {
 
     /// Returns the values that each connected replica has for the keys `0..keys`.
     pub fn list_stored_values_by_replica(&self, keys: u32) -> Vec<(NodeId, Vec<Value>)> {
-        let leader = self.leader().and_then(|leader| self.process(leader));
-        let members = leader.map(Process::electorates).unwrap_or_default().concat();
-        let mut available = self.list_available_nodes();
-        available.retain(|node| members.is_empty() || members.contains(node));
+        let members = self.list_available_members(self.leader());
         let values = |node| Some((node, self.process(node)?.replica_values(keys)?));
-        self.find_largest_connected_group(&available).into_iter().filter_map(values).collect()
+        self.find_largest_connected_group(&members).into_iter().filter_map(values).collect()
+    }
+
+    /// Returns the available members of `group` that do not lead, or no node if `group` has no leader.
+    pub(super) fn list_followers(&self, group: &[NodeId]) -> Vec<NodeId> {
+        let Some(leader) = self.find_leader(group.iter().copied()) else { return Vec::new() };
+        let mut members = self.list_available_members(Some(leader));
+        members.retain(|node| group.contains(node));
+
+        // Supervisors and other nodes without data follow no leader of the replicas.
+        if members.iter().any(|node| self.stores_data(*node)) {
+            members.retain(|node| self.stores_data(*node));
+        }
+        members.retain(|node| !self.is_leader(*node));
+        members
+    }
+
+    /// Leaves out spare and removed nodes. A replica is a member even without a vote, if a quorum lists it.
+    fn list_available_members(&self, leader: Option<NodeId>) -> Vec<NodeId> {
+        let mut available = self.list_available_nodes();
+        let leader = leader.and_then(|leader| self.process(leader));
+        let voters = leader.map(Process::electorates).unwrap_or_default().concat();
+        if voters.is_empty() {
+            return available;
+        }
+
+        let quorums = self.list_declared_quorums(&available).unwrap_or_default();
+        let is_listed = |node: &NodeId| quorums.iter().any(|quorum| quorum.members.contains(node));
+        available.retain(|node| voters.contains(node) || (self.stores_data(*node) && is_listed(node)));
+        available
+    }
+
+    fn stores_data(&self, node: NodeId) -> bool {
+        self.process(node).is_some_and(|process| process.replica_values(0).is_some())
     }
 
     /// Returns the running leader with the highest term.
@@ -212,12 +270,18 @@ impl<P: Process, C> World<P, C> {
     }
 
     fn list_required_quorums(&self, available: &[NodeId], quorum: usize) -> Vec<Quorum> {
-        let state = |node: &NodeId| Some((*node, self.process(*node)?));
-        let states: Vec<(NodeId, &P)> = available.iter().filter_map(state).collect();
-        P::quorums(&states).unwrap_or_else(|| {
+        let mut quorums = self.list_declared_quorums(available).unwrap_or_else(|| {
             let all = Quorum { role: "nodes", members: self.list_all_nodes(), needed: quorum };
             [all].into_iter().chain(self.list_majority_quorums()).collect()
-        })
+        });
+        quorums.retain(|quorum| quorum.needed > 0);
+        quorums
+    }
+
+    fn list_declared_quorums(&self, available: &[NodeId]) -> Option<Vec<Quorum>> {
+        let state = |node: &NodeId| Some((*node, self.process(*node)?));
+        let states: Vec<(NodeId, &P)> = available.iter().filter_map(state).collect();
+        P::quorums(&states)
     }
 
     /// Operations need a majority of each set of voters.

@@ -54,6 +54,8 @@ pub(super) struct EngineState<P: Process> {
     pub(super) latest_fault: SimTime,
     /// The latest arrival time of a message that a `delay` fault has affected.
     pub(super) latest_delayed_arrival: SimTime,
+    /// The time until which the steps of clocks by `clock.poll` affect timers.
+    pub(super) clock_steps_end: SimTime,
     pub(super) calm_share: Probability,
     /// Messages on stalled links, in the order of arrival.
     pub(super) stalled_messages: Vec<Event<P>>,
@@ -120,6 +122,7 @@ impl<P: Process> EngineState<P> {
             latest_moment: CriticalMomentNodes { node: NodeId(0), peer: None },
             latest_fault: SimTime::ZERO,
             latest_delayed_arrival: SimTime::ZERO,
+            clock_steps_end: SimTime::ZERO,
             calm_share: Probability::ALWAYS,
             stalled_messages: Vec::new(),
             disk: world.disk.clone(),

@@ -267,7 +267,15 @@ impl<P: Process> EngineState<P> {
         let Some(poll) = self.clock.poll else { return };
         let mut draws = self.decisions.random_stream(RandomStreamId::Clock(node));
         let error = self.clock.draw_clock_measurement_error(&mut draws);
+        let before = self.read_node_clock(node);
         self.change_clock(node, |clock, now| clock.start_ntp_correction(now, poll, error));
+
+        // A step back delays pending timers by its size.
+        let after = self.read_node_clock(node);
+        if after != before {
+            self.clock_steps_end = self.clock_steps_end.max(self.now + before.since(after));
+        }
+
         self.schedule_fault_event(Some(poll), FaultEvent::ClockPoll { node });
     }
 }

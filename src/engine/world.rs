@@ -234,6 +234,16 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.core.calm_share = share;
     }
 
+    pub(crate) fn start_extra_time_of_clients<O: Observer<P>>(&mut self, observer: &mut O) {
+        for (id, client) in (0..).zip(&mut self.clients) {
+            client.on_extra_time(&mut ClientOutputHandler {
+                core: &mut self.core,
+                observer,
+                client: ClientId(id),
+            });
+        }
+    }
+
     /// Sends an admin command to `node`.
     #[track_caller]
     pub fn send_command(&mut self, node: NodeId, command: P::Admin) {

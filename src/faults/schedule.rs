@@ -107,12 +107,16 @@ impl Fault {
                 let message = "`restart` starts crashed nodes, and a leader is never crashed";
                 Some(KeyProblem::new("target", message))
             }
+            Action::Restart(Target::Follower) => {
+                let message = "`restart` starts crashed nodes, and a follower is never crashed";
+                Some(KeyProblem::new("target", message))
+            }
             Action::Messages(MessageFault { from: Some(from), to: Some(to), .. }) if from == to => {
                 let message = "no message matches: `from` and `to` are the same node";
                 Some(KeyProblem::new("to", message).conflicting_with("from"))
             }
-            action if nodes <= 2 && action.target() == Some(&Target::Minority) => {
-                let message = format!("`minority` selects no node in a {nodes}-node cluster");
+            action if action.target().is_some_and(|target| selects_no_node(target, nodes)) => {
+                let message = format!("`{}` selects no node in a {nodes}-node cluster", action.target()?);
                 let key = if let Action::Partition(shape) = action { shape.toml_key() } else { "target" };
                 Some(KeyProblem::new(key, message).conflicting_with("nodes"))
             }
@@ -151,6 +155,14 @@ impl Fault {
             },
             _ => end,
         })
+    }
+}
+
+fn selects_no_node(target: &Target, nodes: u32) -> bool {
+    match target {
+        Target::Minority => nodes <= 2,
+        Target::Follower => nodes == 1,
+        _ => false,
     }
 }
 

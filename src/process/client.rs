@@ -58,6 +58,12 @@ pub trait Client<P: Process> {
 
     /// Called when `timer` fires.
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<P>);
+
+    /// Called if the run goes on past its end for the check `liveness`. A client that has stopped should start
+    /// operations again. They are not part of the history.
+    fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
+        let _ = ctx;
+    }
 }
 
 /// Gives a client access to the network, timers, random numbers and the history.

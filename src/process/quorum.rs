@@ -11,7 +11,8 @@ pub struct Quorum {
     pub role: &'static str,
     /// Nodes of the group, sorted by id.
     pub members: Vec<NodeId>,
-    /// Minimum number of available members.
+    /// Minimum number of available members. With 0, the group lists replicas without a vote, such as learners,
+    /// which the check `convergence` then compares too.
     pub needed: usize,
 }
 

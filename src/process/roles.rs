@@ -475,6 +475,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload, C: Cli
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<TwoRoles<A, B>>) {
         self.0.on_timer(timer, &mut ClientContextAdapter(ctx));
     }
+
+    fn on_extra_time(&mut self, ctx: &mut ClientContext<TwoRoles<A, B>>) {
+        self.0.on_extra_time(&mut ClientContextAdapter(ctx));
+    }
 }
 
 struct ClientContextAdapter<'a, 'b, P: Process>(&'a mut ClientContext<'b, P>);

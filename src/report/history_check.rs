@@ -3,7 +3,8 @@
 use super::Json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
 use super::summary_line::{
-    pluralize, summarize_history, summarize_level_result, summarize_staleness, summarize_strongest_levels,
+    pluralize, summarize_durability, summarize_history, summarize_level_result, summarize_staleness,
+    summarize_strongest_levels,
 };
 use crate::base::SimDuration;
 use crate::check::{
@@ -321,20 +322,4 @@ fn explain_durability(found: &Durability) -> String {
     text.extend(found.examples.iter().map(|example| format!("\n  {}", example.story)));
     let note = found.note.as_ref().map_or(String::new(), |note| format!("\n  note: {note}"));
     format!("{text}{note}\n")
-}
-
-/// A history can hide losses, so the numbers are lower bounds.
-fn summarize_durability(found: &Durability) -> String {
-    let acknowledged = pluralize(found.acknowledged, "acknowledged write", "acknowledged writes");
-    let [lost, dirty, unwritten] = [&found.lost, &found.dirty, &found.unexpected].map(Vec::len);
-
-    match (found.verdict, &found.note) {
-        (Verdict::Valid, _) => format!("No read shows a loss among {acknowledged}."),
-        (Verdict::Invalid, _) => format!(
-            "Lost: at least {lost} of {acknowledged}; dirty reads: at least {dirty}; reads of unwritten values: \
-             {unwritten}."
-        ),
-        (Verdict::Unknown, Some(why)) if found.reads > 0 => format!("Inconclusive: {why}."),
-        (Verdict::Unknown, _) => format!("Inconclusive: no read covers the {acknowledged}."),
-    }
 }

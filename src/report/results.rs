@@ -190,6 +190,7 @@ fn fault_matches_target(target: &Target, fault: &NodeFault) -> bool {
             nodes.contains(&fault.node) && fault_matches_target(target, fault)
         }
         Target::Leader => fault.leads,
+        Target::Follower => !fault.leads,
         _ => true,
     }
 }

@@ -116,11 +116,11 @@ fn format_checks(outcome: &Outcome) -> String {
     let width = all().map(|check| check.name.len()).max().unwrap_or(0);
     // Further lines of a detail begin below its first line.
     let line_break = format!("\n  {:width$}  {:VERDICT_WIDTH$}  ", "", "");
-    for check in all() {
+    for (index, check) in all().enumerate() {
         let detail = check.detail.as_ref().map(|detail| detail.replace('\n', &line_break));
         let detail = detail.map_or(String::new(), |detail| format!("  {detail}"));
         let pad = if detail.is_empty() { 0 } else { VERDICT_WIDTH };
-        let verdict = match check.was_check_possible() {
+        let verdict = match index < outcome.checks.len() {
             true => style_text(choose_verdict_style(check.verdict), format!("{:pad$}", check.verdict)),
             false => " ".repeat(pad),
         };

@@ -21,7 +21,7 @@ pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
     let figures = RunFigures::new(outcome);
     let losses =
         describe_lost_writes(&figures).filter(|_| outcome.losses.is_some_and(|losses| losses.lost > 0));
-    let checks = outcome.checks.iter().filter(|check| check.was_check_possible());
+    let checks = outcome.checks.iter();
     let levels: Vec<&str> =
         checks.map(|check| check.name).filter(|name| is_consistency_check(name)).collect();
     surround_verdict(losses.as_deref(), &levels, &verdict, describe_ongoing_outage(&figures).as_deref())
@@ -131,17 +131,19 @@ pub fn summarize_strongest_levels(ladder: &ConsistencyReport, operations: u64) -
     }
 }
 
+/// A history can hide losses, so the numbers are lower bounds.
 pub fn summarize_durability(found: &Durability) -> String {
     let acknowledged = pluralize(found.acknowledged, "acknowledged write", "acknowledged writes");
-    match found.verdict {
-        Verdict::Valid => format!("No write lost of {acknowledged}."),
-        Verdict::Invalid => {
-            let [lost, dirty, other] = [&found.lost, &found.dirty, &found.unexpected].map(Vec::len);
-            format!(
-                "{lost} of {acknowledged} lost; dirty reads: {dirty}; reads of unwritten values: {other}."
-            )
-        }
-        Verdict::Unknown => format!("Inconclusive: no read covers the {acknowledged}."),
+    let [lost, dirty, unwritten] = [&found.lost, &found.dirty, &found.unexpected].map(Vec::len);
+
+    match (found.verdict, &found.note) {
+        (Verdict::Valid, _) => format!("No read shows a loss among {acknowledged}."),
+        (Verdict::Invalid, _) => format!(
+            "Lost: at least {lost} of {acknowledged}; dirty reads: at least {dirty}; reads of unwritten values: \
+             {unwritten}."
+        ),
+        (Verdict::Unknown, Some(why)) if found.reads > 0 => format!("Inconclusive: {why}."),
+        (Verdict::Unknown, _) => format!("Inconclusive: no read covers the {acknowledged}."),
     }
 }
 

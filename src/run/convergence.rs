@@ -1,52 +1,94 @@
 //! Compares the data of the replicas at the end of a run.
 
+use super::cause::Cause;
 use super::consistency::LevelVerdict;
 use crate::base::NodeId;
-use crate::check::Verdict;
+use crate::check::{ConsistencyPromise, Verdict};
 use crate::engine::World;
 use crate::history::Value;
 use crate::process::Process;
 
-/// Returns `None` if all nodes are available, because the cluster can then elect a leader.
-pub(super) fn explain_missing_leader<P: Process, C>(world: &World<P, C>, quorum: usize) -> Option<String> {
-    let is_incomplete = world.leader().is_none() && world.check_availability_of_all_nodes().is_err();
-    let why = world.check_availability_of_quorums(quorum).err().filter(|_| is_incomplete)?;
-    Some(format!("there is no leader, and no node can become leader: {why}"))
+/// The result of the consistency level `convergence`.
+pub(super) struct Convergence {
+    pub(super) verdict: LevelVerdict,
+    cause: Option<Cause>,
 }
 
-/// `why` explains why replicas with different data do not violate convergence.
-pub(super) fn compare_replicas(
-    replicas: &[(NodeId, Vec<Value>)],
-    stores_key: impl Fn(NodeId, u32) -> bool,
-    why: Option<String>,
-) -> LevelVerdict {
-    let unknown = |why: &str| (Verdict::Unknown, Some(why.to_owned()), None);
-    let (_, first) = match replicas {
-        [] => return unknown("there are no replicas to compare"),
-        [_] => return unknown("there is only one replica, so there is nothing to compare"),
-        [first, ..] => first,
-    };
-    let stores_key = &stores_key;
-    let list_values = |key: usize| {
-        let storing = replicas.iter().filter(move |(node, _)| stores_key(*node, key as u32));
-        storing.map(move |(node, values)| (node, &values[key]))
-    };
-    if !first.is_empty() && (0..first.len()).all(|key| list_values(key).count() < 2) {
-        return unknown("no key has two replicas, so there is nothing to compare");
+impl Convergence {
+    /// `excuse` explains why replicas with different data do not violate convergence.
+    pub(super) fn check<P: Process, C>(
+        world: &World<P, C>,
+        keys: u32,
+        quorum: usize,
+        excuse: Option<String>,
+    ) -> Self {
+        let replicas = world.list_stored_values_by_replica(keys);
+        let keys = match &replicas[..] {
+            [] => return Convergence::unknown("there are no replicas to compare"),
+            [_] => return Convergence::unknown("there is only one replica, so there is nothing to compare"),
+            [(_, values), ..] => 0..values.len(),
+        };
+
+        let list_values = |key: usize| -> Vec<(NodeId, &Value)> {
+            let stores_key = |node| world.process(node).is_some_and(|process| process.stores_key(key as u32));
+            let storing = replicas.iter().filter(|(node, _)| stores_key(*node));
+            storing.map(|(node, values)| (*node, &values[key])).collect()
+        };
+        if !keys.is_empty() && keys.clone().all(|key| list_values(key).len() < 2) {
+            return Convergence::unknown("no key has two replicas, so there is nothing to compare");
+        }
+
+        let differs = |key: &usize| list_values(*key).windows(2).any(|pair| pair[0].1 != pair[1].1);
+        let differing: Vec<usize> = keys.filter(differs).collect();
+        let [key, rest @ ..] = &differing[..] else {
+            return Convergence { verdict: (Verdict::Valid, None, None), cause: None };
+        };
+
+        let values = list_values(*key);
+        let more =
+            if rest.is_empty() { String::new() } else { format!(" (and {} more keys differ)", rest.len()) };
+        let difference = format!("replicas differ in key {key}: {}{more}", describe_values(&values));
+        if let Some(why) = explain_missing_leader(world, quorum).or(excuse) {
+            return Convergence::unknown(&format!("{difference}; {why}"));
+        }
+
+        let kind =
+            if world.leader().is_some() { "replicas-differ" } else { "replicas-differ-without-leader" };
+        let nodes = values.iter().map(|(node, _)| *node).collect();
+        let cause = Cause::new(ConsistencyPromise::Convergence.find_check_name(), kind).with_nodes(nodes);
+        Convergence { verdict: (Verdict::Invalid, Some(difference), None), cause: Some(cause) }
     }
-    let differs = |key: &usize| list_values(*key).zip(list_values(*key).skip(1)).any(|(a, b)| a.1 != b.1);
-    let keys: Vec<usize> = (0..first.len()).filter(differs).collect();
-    let [key, rest @ ..] = &keys[..] else { return (Verdict::Valid, None, None) };
+
+    pub(super) fn unknown(why: &str) -> Self {
+        Convergence { verdict: (Verdict::Unknown, Some(why.to_owned()), None), cause: None }
+    }
+
+    /// The check of the levels knows only the verdict of `convergence`, not why it failed.
+    pub(super) fn replace_cause(self, causes: &mut Vec<Cause>) {
+        if let Some(cause) = self.cause {
+            causes.retain(|other| other.check != cause.check);
+            causes.push(cause);
+        }
+    }
+}
+
+/// Returns a text such as `3 on n0, n2; 4 on n1`.
+fn describe_values(values: &[(NodeId, &Value)]) -> String {
     let mut holders: Vec<(&Value, String)> = Vec::new();
-    for (node, value) in list_values(*key) {
-        match holders.iter_mut().find(|(other, _)| *other == value) {
+    for (node, value) in values {
+        match holders.iter_mut().find(|(other, _)| other == value) {
             Some((_, text)) => *text += &format!(", {node}"),
             None => holders.push((value, format!("{value} on {node}"))),
         }
     }
+
     let holders: Vec<String> = holders.into_iter().map(|(_, text)| text).collect();
-    let and = if rest.is_empty() { String::new() } else { format!(" (and {} more keys differ)", rest.len()) };
-    let difference = format!("replicas differ in key {key}: {}{and}", holders.join("; "));
-    let Some(why) = why else { return (Verdict::Invalid, Some(difference), None) };
-    unknown(&format!("{difference}; {why}"))
+    holders.join("; ")
+}
+
+/// Returns `None` if all nodes are available, because the cluster can then elect a leader.
+fn explain_missing_leader<P: Process, C>(world: &World<P, C>, quorum: usize) -> Option<String> {
+    let is_incomplete = world.leader().is_none() && world.check_availability_of_all_nodes().is_err();
+    let why = world.check_availability_of_quorums(quorum).err().filter(|_| is_incomplete)?;
+    Some(format!("there is no leader, and no node can become leader: {why}"))
 }

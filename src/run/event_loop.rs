@@ -3,8 +3,8 @@
 use super::limits::{RunLimitChecker, RunProgress};
 use super::observer::RunObserver;
 use super::outcome::{CheckResult, LIVENESS};
+use super::recovery::create_passed_check;
 use crate::base::{ClientId, Seed, SimDuration, SimTime};
-use crate::check::Verdict;
 use crate::engine::World;
 use crate::monitor::{CONVERGENCE, Monitor};
 use crate::process::{Client, Process};
@@ -14,8 +14,9 @@ const EVENTS_PER_BACKLOG: u64 = 1 << 12;
 
 #[derive(PartialEq)]
 pub(super) enum RunEnd {
-    /// The run reached its duration, or the watcher ended the run.
     Duration,
+    /// The watcher ended the run.
+    Stopped,
     Violation,
     Limit(String),
     /// With `liveness.stop_at_recovery`, the cluster recovered early and passed these checks.
@@ -89,12 +90,14 @@ fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
     let connected = world.find_nodes_connected_to_leader();
     let convergence = observer.monitor.convergence(since, &connected);
     let has_converged = convergence.as_ref().is_none_or(|result| result.is_ok() && !connected.is_empty());
-    let passed = convergence.map(|_| CONVERGENCE.name).into_iter().chain([LIVENESS]);
-    let passed = passed.map(|name| CheckResult { name, verdict: Verdict::Valid, detail: None, at: None });
-    let has_recovered = has_converged && observer.liveness.has_served_all_clients(since, is_connected);
-    // If the run is too short for the liveness bound, the check cannot fail, so it must not pass either.
+    if !has_converged || !observer.liveness.has_served_all_clients(since, is_connected) {
+        return None;
+    }
+
+    // If the run is too short for the liveness bound, convergence cannot fail, so it must not pass either.
     let can_fail = observer.liveness.calculate_convergence_deadline(end).is_some();
-    has_recovered.then(|| if can_fail { RunEnd::Recovered(passed.collect()) } else { RunEnd::NotJudged })
+    let converged = convergence.filter(|_| can_fail).map(|_| CONVERGENCE.name);
+    Some(RunEnd::Recovered(converged.into_iter().chain([LIVENESS]).map(create_passed_check).collect()))
 }
 
 /// Executes all events until the time `end`. No event after `hard_end` runs. Returns `None` if the run can
@@ -128,7 +131,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
         }
         if !observer.watcher.on_event(world.digest()) {
             let Some(limit) = observer.watcher.describe_reached_limit() else {
-                return Some(RunEnd::Duration);
+                return Some(RunEnd::Stopped);
             };
             let place =
                 world.find_next_receiver().map_or(String::new(), |to| format!(", before an event at {to}"));
@@ -140,7 +143,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
 
 /// Describes the limit that the run has reached. `next` is the time of the next event.
 #[cold]
-fn check_limits<P: Process, C: Client<P>>(
+pub(super) fn check_limits<P: Process, C: Client<P>>(
     world: &World<P, C>,
     limits: &mut RunLimitChecker,
     next: SimTime,

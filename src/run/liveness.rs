@@ -15,31 +15,37 @@
 
 use std::collections::BTreeMap;
 
-use super::outcome::{CheckResult, LIVENESS, NOT_JUDGED};
+use super::stall::{LivenessBound, LivenessScope, ReadWriteFilter, Stall, explain_unsuitable_timeout};
 use crate::base::{Probability, SimDuration, SimTime};
-use crate::check::Verdict;
-use crate::faults::Fault;
-use crate::history::{Event, Kind};
+use crate::faults::{Action, ClockChange, Fault};
+use crate::history::{Event, History, Kind};
 use crate::scenario::Scenario;
 
+#[derive(Clone)]
 pub(super) struct LivenessChecker {
     /// Time after which no fault can separate replicas. The error explains why faults may last until the run ends.
     faults_end: Result<SimTime, String>,
     /// Time at which the liveness bound starts. The error explains why the run has no liveness bound.
     from: Result<SimTime, String>,
     bound: SimDuration,
+    default_bound: SimDuration,
+    /// Names a setting that can make most elections fail, if the bound exceeds a [`DAY`].
+    unsuitable_timeout: Option<String>,
+    start: BoundStart,
     has_faults: bool,
     lost_percent: Option<f64>,
     /// A busy cluster may starve some clients even without faults.
     checks_each_client: bool,
     clients_stop: Option<SimTime>,
+    /// Time at which the workload ends. Afterwards, clients at most read the keys back.
+    workload_end: SimTime,
     clients: Vec<ClientWaitState>,
     /// The pending operations of each client, by process.
     pending: Vec<BTreeMap<u64, PendingOperation>>,
     /// The groups `Reads` and `Writes` contain only clients that got a response after the end of faults.
     groups: [ClientWaitState; 3],
     /// The first late response to any single client, to writes, to reads, and to all operations.
-    late: [Option<(LivenessScope, LongWait)>; 4],
+    late: [Option<Stall>; 4],
     last_write: Option<SimTime>,
     is_open_loop: bool,
     /// Number of operations without a response when the faults end.
@@ -55,25 +61,27 @@ pub(super) struct ClusterState<'w> {
     pub(super) can_complete: Result<(), String>,
     /// Overload and short timeouts can prevent responses although the cluster works.
     pub(super) inconclusive_reason: Option<String>,
-    pub(super) is_connected: &'w dyn Fn(usize) -> bool,
-    pub(super) describe: &'w dyn Fn() -> String,
+    pub(super) is_connected: Box<dyn Fn(usize) -> bool + 'w>,
 }
 
+#[derive(Clone, PartialEq, Debug)]
+pub(super) enum LivenessVerdict {
+    Live,
+    Stalled(Stall),
+    /// The check needs more time without faults, for the given reason.
+    Undecided(String),
+    /// More time would not help, for the given reason.
+    Inconclusive(String),
+}
+
+/// The event from which the liveness bound counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum LivenessScope {
-    Client(usize),
-    All(ReadWriteFilter),
+enum BoundStart {
+    StartOfRun,
+    LastFault,
+    LastClockStep,
+    EndOfRun,
 }
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum ReadWriteFilter {
-    Writes,
-    Reads,
-    Anything,
-}
-
-/// The description of a long wait, and the time at which the wait exceeded its limit.
-type LongWait = (String, Option<SimTime>);
 
 impl LivenessChecker {
     /// `recovery` is the maximum time from the end of faults until the cluster serves requests again.
@@ -92,14 +100,20 @@ impl LivenessChecker {
         let within = scenario.liveness.within.filter(|_| default_bound <= DAY);
         let max_attempt_duration = Some(estimate_max_operation_time(scenario, 1, ROUND_TRIPS_OF_FIRST_WRITE));
         let all_operations = ClientWaitState { max_attempt_duration, ..ClientWaitState::default() };
+        let bound = within.unwrap_or(default_bound.max(MIN_BOUND));
+
         LivenessChecker {
             from: faults_end.clone().and_then(|end| no_bound.map_or(Ok(end), Err)),
             faults_end: faults_end.and_then(|end| random_fault.map_or(Ok(end), Err)),
-            bound: within.unwrap_or(default_bound.max(MIN_BOUND)),
+            bound,
+            default_bound: default_bound.max(MIN_BOUND),
+            unsuitable_timeout: if bound > DAY { explain_unsuitable_timeout(scenario) } else { None },
+            start: if has_faults { BoundStart::LastFault } else { BoundStart::StartOfRun },
             has_faults,
             lost_percent: calculate_lost_message_percent(loss),
             checks_each_client: has_faults || scenario.liveness.within.is_some(),
             clients_stop: clients.until.filter(|_| !clients.reads_back).map(|until| SimTime::ZERO + until),
+            workload_end: scenario.end_of_workload(),
             clients: vec![ClientWaitState::default(); clients.clients as usize],
             pending: vec![BTreeMap::new(); clients.clients as usize],
             groups: [ClientWaitState::default(), ClientWaitState::default(), all_operations],
@@ -108,6 +122,47 @@ impl LivenessChecker {
             is_open_loop: clients.open.is_some(),
             backlog: 0,
         }
+    }
+
+    /// A clock that `clock.poll` steps is a fault like a scheduled step, but its time is known only after the run.
+    pub(super) fn count_clock_steps_as_faults(&mut self, steps_end: SimTime, history: &History) {
+        if !self.from.as_ref().is_ok_and(|from| *from < steps_end) {
+            return;
+        }
+
+        *self = self.restart_bound(steps_end, BoundStart::LastClockStep);
+        self.faults_end = self.faults_end.clone().map(|end| end.max(steps_end));
+        self.has_faults = true;
+
+        for event in &history.events {
+            self.observe(event);
+        }
+    }
+
+    /// Returns the checker of the extra time. `unanswered` counts the operations of the run without a response.
+    pub(super) fn continue_after_run(&self, from: SimTime, pending: &[&Event], unanswered: u64) -> Self {
+        let mut checker = self.restart_bound(from, BoundStart::EndOfRun);
+        checker.lost_percent = None;
+        checker.clients_stop = None;
+
+        for invocation in pending {
+            checker.observe(invocation);
+        }
+        checker.backlog = unanswered;
+        checker
+    }
+
+    /// Returns a checker that has observed no operation.
+    fn restart_bound(&self, from: SimTime, start: BoundStart) -> Self {
+        let mut checker = LivenessChecker { from: Ok(from), start, backlog: 0, ..self.clone() };
+        checker.late = Default::default();
+        checker.pending.fill(BTreeMap::new());
+
+        for state in checker.clients.iter_mut().chain(&mut checker.groups) {
+            let max_attempt_duration = state.max_attempt_duration;
+            *state = ClientWaitState { max_attempt_duration, ..ClientWaitState::default() };
+        }
+        checker
     }
 
     #[inline]
@@ -120,11 +175,10 @@ impl LivenessChecker {
         let &Ok(from) = &self.from else { return };
         match event.kind {
             Kind::Invoke if now < from => self.backlog += 1,
-            Kind::Ok | Kind::Fail if now < from => self.backlog -= 1,
+            Kind::Ok | Kind::Fail if now < from => self.backlog = self.backlog.saturating_sub(1),
             _ => {}
         }
-        // Client `i` of `n` uses the process numbers `i`, `i + n`, `i + 2n`, …
-        let client = (event.process % self.clients.len() as u64) as usize;
+        let client = self.find_client(event);
         let group = if is_read { ReadWriteFilter::Reads } else { ReadWriteFilter::Writes };
         if event.kind == Kind::Invoke {
             let group = self.clients[client].is_served.then_some(group);
@@ -155,10 +209,34 @@ impl LivenessChecker {
         [from, now]: [SimTime; 2],
     ) {
         let index = if let LivenessScope::All(group) = waiter { 1 + group as usize } else { 0 };
-        let waited = now.since(wait.since.max(from));
-        let story = describe_client_wait(waiter, wait, invocation);
-        let why = format!("{}; {story} until {now}, which took {waited}", self.describe_liveness_bound(from));
-        self.late[index].get_or_insert((waiter, (why, wait.limit)));
+        if self.late[index].is_none() {
+            let stall = wait.create_stall(waiter, invocation.cloned(), from);
+            self.late[index] = stall.map(|stall| Stall { answered: Some(now), ..stall });
+        }
+    }
+
+    /// Client `i` of `n` uses the process numbers `i`, `i + n`, `i + 2n`, …
+    #[inline]
+    pub(super) fn find_client(&self, event: &Event) -> usize {
+        (event.process % self.clients.len() as u64) as usize
+    }
+
+    /// Returns the start of the pending operation that `completion` completes.
+    pub(super) fn find_invocation_time(&self, completion: &Event) -> Option<SimTime> {
+        self.pending[self.find_client(completion)].get(&completion.process)?.invocation.time
+    }
+
+    /// Returns true if `client` has started an operation since its last response.
+    pub(super) fn is_waiting(&self, client: usize) -> bool {
+        self.clients[client].wait.is_some()
+    }
+
+    pub(super) fn has_pending_operation(&self) -> bool {
+        self.pending.iter().any(|operations| !operations.is_empty())
+    }
+
+    pub(super) fn bound(&self) -> SimDuration {
+        self.bound
     }
 
     fn find_oldest_pending_operation(&self, waiter: LivenessScope) -> Option<Event> {
@@ -192,6 +270,14 @@ impl LivenessChecker {
             && self.clients.iter().enumerate().all(is_served)
     }
 
+    /// Returns true if the clients were served after the last fault, and until their workload ended.
+    pub(super) fn has_served_workload(&self) -> bool {
+        let is_served = |state: &ClientWaitState| state.is_served && state.wait.is_none();
+        self.from.as_ref().is_ok_and(|from| *from < self.workload_end)
+            && self.late.iter().all(Option::is_none)
+            && self.clients.iter().all(is_served)
+    }
+
     pub(super) fn is_active(&self, now: SimTime) -> bool {
         self.from.as_ref().is_ok_and(|from| now >= *from)
     }
@@ -212,71 +298,78 @@ impl LivenessChecker {
         }
     }
 
-    pub(super) fn check_liveness(mut self, end: SimTime, state: &ClusterState<'_>) -> CheckResult {
-        let has_backlog = self.is_open_loop && self.backlog > MAX_BACKLOG;
-        let reason = state.inconclusive_reason.clone().or_else(|| {
-            let why = "operations had no response when the faults ended";
-            has_backlog.then(|| format!("{} {why}, and the cluster must execute them first", self.backlog))
-        });
-        let (verdict, detail, at) = match (self.find_long_wait(end, state), reason) {
-            (Ok(None), _) => (Verdict::Valid, None, None),
-            (Ok(Some((detail, at))), None) => (Verdict::Invalid, Some(detail), at),
-            (Ok(Some(_)), Some(why)) | (Err(why), _) => {
-                let detail = format!("{NOT_JUDGED}{why}; {}", self.describe_last_write(end));
-                (Verdict::Valid, Some(detail), None)
-            }
-        };
-        CheckResult { name: LIVENESS, verdict, detail, at }
+    pub(super) fn check_liveness(&self, end: SimTime, state: &ClusterState<'_>) -> LivenessVerdict {
+        if self.clients.is_empty() {
+            return LivenessVerdict::Inconclusive("there are no clients".to_owned());
+        }
+
+        match self.find_start_of_bound(end, state).and_then(|from| self.find_stall(from, end, state)) {
+            Err(why) => LivenessVerdict::Undecided(why),
+            Ok(None) => LivenessVerdict::Live,
+            Ok(Some(stall)) => match state.inconclusive_reason.clone().or_else(|| self.explain_backlog()) {
+                Some(why) => LivenessVerdict::Inconclusive(why),
+                None => LivenessVerdict::Stalled(stall),
+            },
+        }
     }
 
-    /// The error explains why the liveness of the run cannot be checked.
-    fn find_long_wait(&mut self, end: SimTime, state: &ClusterState<'_>) -> Result<Option<LongWait>, String> {
-        let from = self.find_start_of_bound(end, state)?;
-        let is_connected = |client: &usize| (state.is_connected)(*client);
-        let clients = 0..self.clients.len();
-        let all_are_connected = clients.clone().all(|client| is_connected(&client));
+    fn explain_backlog(&self) -> Option<String> {
+        let has_backlog = self.is_open_loop && self.backlog > MAX_BACKLOG;
+        let why = "operations had no response when the faults ended";
+        has_backlog.then(|| format!("{} {why}, and the cluster must execute them first", self.backlog))
+    }
+
+    /// The error explains why the waits so far prove nothing.
+    fn find_stall(
+        &self,
+        from: SimTime,
+        end: SimTime,
+        state: &ClusterState<'_>,
+    ) -> Result<Option<Stall>, String> {
+        let connected: Vec<bool> = (0..self.clients.len()).map(&state.is_connected).collect();
         // A client that reaches only some nodes may get responses to reads, but not to writes.
-        let served_are_connected = clients.clone().all(|i| !self.clients[i].is_served || is_connected(&i));
-        let LivenessChecker { bound, checks_each_client, .. } = *self;
+        let served_are_connected = self.clients.iter().zip(&connected).all(|(own, is)| !own.is_served || *is);
         let is_checked = |waiter: LivenessScope| match waiter {
-            LivenessScope::Client(_) => checks_each_client,
-            LivenessScope::All(ReadWriteFilter::Anything) => all_are_connected,
+            LivenessScope::Client(_) => self.checks_each_client,
+            LivenessScope::All(ReadWriteFilter::Anything) => !connected.contains(&false),
             LivenessScope::All(ReadWriteFilter::Reads | ReadWriteFilter::Writes) => served_are_connected,
         };
-        if let Some((_, late)) = self.late.iter().flatten().find(|(waiter, _)| is_checked(*waiter)) {
+
+        // The widest scope describes a stall best.
+        if let Some(late) = self.late.iter().rev().flatten().find(|late| is_checked(late.scope)) {
             return Ok(Some(late.clone()));
         }
 
-        let groups = [ReadWriteFilter::Writes, ReadWriteFilter::Reads, ReadWriteFilter::Anything]
-            .map(LivenessScope::All);
-        let clients = clients.filter(is_connected).map(LivenessScope::Client);
+        let groups = [ReadWriteFilter::Anything, ReadWriteFilter::Writes, ReadWriteFilter::Reads];
+        let clients = (0..self.clients.len()).filter(|client| connected[*client]).map(LivenessScope::Client);
+        let waiters = groups.map(LivenessScope::All).into_iter().chain(clients);
         let mut paused = None;
-        for waiter in clients.chain(groups).filter(|waiter| is_checked(*waiter)) {
-            let oldest = self.find_oldest_pending_operation(waiter);
-            let waiting = self.get_client_wait_state(waiter);
-            waiting.add_waiting_time(from, bound, end);
-            let Some(wait) = &waiting.wait else { continue };
-            let exceeds_bound = end.since(wait.since.max(from)) > bound;
-            if let (LivenessScope::Client(client), true) = (waiter, exceeds_bound) {
+        for waiter in waiters.filter(|waiter| is_checked(*waiter)) {
+            let mut waiting = match waiter {
+                LivenessScope::Client(client) => self.clients[client].clone(),
+                LivenessScope::All(group) => self.groups[group as usize].clone(),
+            };
+            waiting.add_waiting_time(from, self.bound, end);
+            let Some(wait) = waiting.wait else { continue };
+
+            let operation = self.find_oldest_pending_operation(waiter).or(waiting.given_up);
+            if let Some(stall) = wait.create_stall(waiter, operation, from) {
+                return Ok(Some(stall));
+            }
+            if let LivenessScope::Client(client) = waiter
+                && end.since(wait.since.max(from)) > self.bound
+            {
                 paused.get_or_insert((client, wait.waited));
             }
-            if let Some(limit) = wait.limit {
-                let story = describe_client_wait(waiter, wait, oldest.as_ref().or(waiting.given_up.as_ref()));
-                let (bound, write) = (self.describe_liveness_bound(from), self.describe_last_write(end));
-                let detail = format!("{bound}; {write}; {story}; {}", (state.describe)());
-                return Ok(Some((detail, Some(limit))));
-            }
         }
+
         // If clients pause between operations, a missing response is not always a violation.
         let Some((client, waited)) = paused else { return Ok(None) };
-        let story = format!("an operation was pending for only {waited} of the necessary {bound}");
+        let story = format!("an operation was pending for only {waited} of the necessary {}", self.bound);
         Err(format!("client {client} got no response, but {story}"))
     }
 
     fn find_start_of_bound(&self, end: SimTime, state: &ClusterState<'_>) -> Result<SimTime, String> {
-        if self.clients.is_empty() {
-            return Err("there are no clients".to_owned());
-        }
         let from = self.from.clone()?;
         state.can_complete.clone()?;
         if let Some(stop) = self.clients_stop.filter(|stop| *stop <= from) {
@@ -285,53 +378,45 @@ impl LivenessChecker {
         if end < from {
             return Err(format!("faults may last until {from}, and the run ends at {end}"));
         }
+
         let left = end.since(from);
         if left >= self.bound {
             return Ok(from);
         }
-        if self.bound > DAY {
-            let why = "the election timeouts are too short or too similar, so no leader may stay elected";
-            return Err(why.to_owned());
-        }
+
         let since = if self.has_faults { "after the last fault" } else { "after its start" };
-        Err(format!("the run ends {left} {since}, and the liveness bound is {}", self.bound))
+        let too_short = || format!("the run ends {left} {since}, and the liveness bound is {}", self.bound);
+        Err(self.explain_missing_bound().unwrap_or_else(too_short))
     }
 
-    fn describe_last_write(&self, end: SimTime) -> String {
+    pub(super) fn explain_missing_bound(&self) -> Option<String> {
+        let why = "the election timeouts are too short or too similar, so no leader may stay elected";
+        let setting =
+            self.unsuitable_timeout.as_ref().map_or(String::new(), |setting| format!(": {setting}"));
+        (self.bound > DAY).then(|| format!("{why}{setting}"))
+    }
+
+    pub(super) fn describe_last_write(&self, end: SimTime) -> String {
         let Some(at) = self.last_write else { return "no write completed".to_owned() };
         format!("the last write completed {} before the end", end.since(at))
     }
 
-    fn describe_liveness_bound(&self, from: SimTime) -> String {
-        let lost = self.lost_percent.map(|percent| format!("only {percent} % of messages are lost"));
-        let why = match (self.has_faults, lost) {
-            (true, None) => format!("all faults ended at {from}"),
-            (true, Some(lost)) => format!("all faults ended at {from}, and {lost}"),
-            (false, None) => "there was no fault".to_owned(),
-            (false, Some(lost)) => lost,
+    pub(super) fn describe_bound(&self) -> LivenessBound {
+        let from = self.from.clone().unwrap_or_default();
+        let mut premise = match self.start {
+            BoundStart::StartOfRun => "the scenario schedules no fault".to_owned(),
+            BoundStart::LastFault => format!("all faults ended at {from}"),
+            BoundStart::LastClockStep => format!("the steps of clocks (`clock.poll`) ended at {from}"),
+            BoundStart::EndOfRun => "the run went on past its end without faults".to_owned(),
         };
-        format!("no response within {}, although {why}", self.bound)
-    }
-}
 
-/// Returns a text such as `client 1 has waited since 11s for its read of key 3 (null)`.
-fn describe_client_wait(waiter: LivenessScope, wait: &ClientWait, operation: Option<&Event>) -> String {
-    let since = wait.since;
-    let operation = operation.map(|Event { f, key, value, .. }| {
-        let key = key.as_ref().map_or(String::new(), |key| format!(" of key {key}"));
-        format!("{f}{key} ({value})")
-    });
-    let group = match waiter {
-        LivenessScope::Client(client) => {
-            let operation = operation.map_or(String::new(), |operation| format!(" for its {operation}"));
-            return format!("client {client} has waited since {since}{operation}");
+        if let Some(percent) = self.lost_percent {
+            premise += &format!(", with a loss of only {percent} % of the messages");
         }
-        LivenessScope::All(ReadWriteFilter::Writes) => "write",
-        LivenessScope::All(ReadWriteFilter::Reads) => "read",
-        LivenessScope::All(ReadWriteFilter::Anything) => "operation",
-    };
-    let example = operation.map_or(String::new(), |operation| format!(", such as {operation}"));
-    format!("all clients have waited since {since} for a response to any {group}{example}")
+
+        let is_in_extra_time = self.start == BoundStart::EndOfRun;
+        LivenessBound { length: self.bound, default_length: self.default_bound, premise, is_in_extra_time }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -376,6 +461,11 @@ struct ClientWait {
 impl ClientWait {
     fn new(now: SimTime) -> Self {
         ClientWait { since: now, attempt: Some(now), ..ClientWait::default() }
+    }
+
+    /// Returns `None` if the wait is not too long.
+    fn create_stall(&self, scope: LivenessScope, operation: Option<Event>, from: SimTime) -> Option<Stall> {
+        Some(Stall { scope, operation, since: self.since.max(from), limit: self.limit?, answered: None })
     }
 }
 
@@ -455,9 +545,18 @@ fn find_end_of_faults(scenario: &Scenario) -> Result<SimTime, String> {
     }
     let end_of = |fault: &Fault| {
         let end = fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample());
-        end.ok_or_else(|| format!("the `{}` fault may go on to the end of the run", fault.action.kind()))
+        let endless = || format!("the `{}` fault may go on to the end of the run", fault.action.kind());
+        end.map(|end| end + find_delay_of_timers(fault)).ok_or_else(endless)
     };
     scenario.faults.iter().try_fold(SimTime::ZERO, |end, fault| Ok(end.max(end_of(fault)?)))
+}
+
+/// A clock that is set back delays the pending timers of its node.
+fn find_delay_of_timers(fault: &Fault) -> SimDuration {
+    match fault.action {
+        Action::Clock { change: ClockChange::Back(by), .. } => by,
+        _ => SimDuration::ZERO,
+    }
 }
 
 fn find_endless_random_fault(scenario: &Scenario, loss: Probability) -> Option<String> {
@@ -513,6 +612,7 @@ fn find_loss_probability_after_faults(scenario: &Scenario) -> Probability {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::check::Verdict;
     use crate::history::{Function, Value};
 
     fn time_from_secs(secs: u64) -> SimTime {
@@ -525,10 +625,14 @@ mod tests {
             faults_end: Ok(time_from_secs(10)),
             from: Ok(time_from_secs(10)),
             bound: SimDuration::from_secs(5),
+            default_bound: SimDuration::from_secs(5),
+            unsuitable_timeout: None,
+            start: BoundStart::LastFault,
             has_faults: true,
             lost_percent: None,
             checks_each_client: true,
             clients_stop: None,
+            workload_end: SimTime::MAX,
             clients: vec![ClientWaitState::default(); 2],
             pending: vec![BTreeMap::new(); 2],
             groups: Default::default(),
@@ -550,20 +654,29 @@ mod tests {
         liveness.observe(&Event { process, kind, f, key, value, time });
     }
 
-    fn check_liveness_at(liveness: LivenessChecker, end: u64, disconnected: &[usize]) -> CheckResult {
-        let state = ClusterState {
-            can_complete: Ok(()),
-            inconclusive_reason: None,
-            is_connected: &|client| !disconnected.contains(&client),
-            describe: &|| "n0 is idle".to_owned(),
-        };
+    fn check_liveness_at(liveness: &LivenessChecker, end: u64, disconnected: &[usize]) -> LivenessVerdict {
+        let is_connected = Box::new(|client| !disconnected.contains(&client));
+        let state = ClusterState { can_complete: Ok(()), inconclusive_reason: None, is_connected };
         liveness.check_liveness(time_from_secs(end), &state)
     }
 
-    /// Returns `None` if the liveness of the run was not checked.
+    /// Returns the time at which a wait became too long, or `None` if liveness was not judged.
+    fn summarize(verdict: LivenessVerdict) -> Option<(Verdict, Option<SimTime>)> {
+        match verdict {
+            LivenessVerdict::Live => Some((Verdict::Valid, None)),
+            LivenessVerdict::Stalled(stall) => Some((Verdict::Invalid, Some(stall.limit))),
+            LivenessVerdict::Undecided(_) | LivenessVerdict::Inconclusive(_) => None,
+        }
+    }
+
     fn find_liveness_verdict(events: &[(u64, u64, Kind)], end: u64) -> Option<(Verdict, Option<SimTime>)> {
-        let check = check_liveness_at(create_liveness_check(events), end, &[]);
-        check.was_check_possible().then_some((check.verdict, check.at))
+        summarize(check_liveness_at(&create_liveness_check(events), end, &[]))
+    }
+
+    #[track_caller]
+    fn expect_stall(verdict: LivenessVerdict) -> Stall {
+        let LivenessVerdict::Stalled(stall) = verdict else { panic!("{verdict:?}") };
+        stall
     }
 
     #[test]
@@ -571,12 +684,12 @@ mod tests {
         let check = |operations: u64, is_open_loop: bool| {
             let events: Vec<_> = (0..operations).map(|process| (1, process, Kind::Invoke)).collect();
             let liveness = LivenessChecker { is_open_loop, ..create_liveness_check(&events) };
-            check_liveness_at(liveness, 20, &[])
+            check_liveness_at(&liveness, 20, &[])
         };
-        assert_eq!(check(MAX_BACKLOG, true).verdict, Verdict::Invalid);
-        assert_eq!(check(MAX_BACKLOG + 1, false).verdict, Verdict::Invalid);
-        let excused = check(MAX_BACKLOG + 1, true);
-        assert!(excused.detail.unwrap().contains("1001 operations had no response when the faults ended"));
+
+        expect_stall(check(MAX_BACKLOG, true));
+        expect_stall(check(MAX_BACKLOG + 1, false));
+        assert!(matches!(check(MAX_BACKLOG + 1, true), LivenessVerdict::Inconclusive(_)));
     }
 
     #[test]
@@ -617,13 +730,9 @@ mod tests {
     fn think_time_does_not_count_as_waiting() {
         use Kind::{Info, Invoke, Ok};
         let thinks = [(10, 0, Invoke), (12, 0, Info), (19, 2, Invoke), (20, 2, Info)];
-        let check = check_liveness_at(create_liveness_check(&thinks), 20, &[]);
-        assert!(!check.was_check_possible());
-        let detail = check.detail.unwrap();
-        assert!(
-            detail.contains("client 0 got no response, but an operation was pending for only 3s"),
-            "{detail}"
-        );
+        let why = "client 0 got no response, but an operation was pending for only 3s of the necessary 5s";
+        let verdict = check_liveness_at(&create_liveness_check(&thinks), 20, &[]);
+        assert_eq!(verdict, LivenessVerdict::Undecided(why.to_owned()));
         let answered = [&thinks[..], &[(27, 4, Invoke), (29, 4, Ok)]].concat();
         assert_eq!(find_liveness_verdict(&answered, 29), Some((Verdict::Valid, None)));
         let given_up = [&thinks[..], &[(27, 4, Invoke), (30, 4, Info)]].concat();
@@ -634,13 +743,12 @@ mod tests {
     fn stall_is_detected_although_clients_pause() {
         use Kind::{Info, Invoke};
         let turns = [(11, 0, Invoke), (14, 0, Info), (20, 1, Invoke), (23, 1, Info)];
-        let check = check_liveness_at(create_liveness_check(&turns), 30, &[]);
-        assert_eq!((check.verdict, check.at), (Verdict::Invalid, Some(time_from_secs(22))));
-        assert!(check.detail.unwrap().contains("all clients have waited since 11.000000000s"));
-        assert!(
-            !check_liveness_at(create_liveness_check(&turns), 30, &[1]).was_check_possible(),
-            "client 1 is disconnected"
-        );
+        let liveness = create_liveness_check(&turns);
+
+        let stall = expect_stall(check_liveness_at(&liveness, 30, &[]));
+        assert_eq!(stall.scope, LivenessScope::All(ReadWriteFilter::Anything));
+        assert_eq!([stall.since, stall.limit], [11, 22].map(time_from_secs));
+        assert_eq!(summarize(check_liveness_at(&liveness, 30, &[1])), None, "client 1 is disconnected");
     }
 
     #[test]
@@ -654,10 +762,10 @@ mod tests {
             for (secs, process, kind) in tries {
                 observe(&mut liveness, secs, process, kind, Function::Read);
             }
-            check_liveness_at(liveness, 40, &[])
+            summarize(check_liveness_at(&liveness, 40, &[]))
         };
-        assert_eq!((judge(2).verdict, judge(2).at), (Verdict::Invalid, Some(time_from_secs(32))));
-        assert!(!judge(4).was_check_possible());
+        assert_eq!(judge(2), Some((Verdict::Invalid, Some(time_from_secs(32)))));
+        assert_eq!(judge(4), None);
     }
 
     #[test]
@@ -676,67 +784,51 @@ mod tests {
                 observe(&mut liveness, secs + 1, process + 2, Kind::Invoke, Read);
                 observe(&mut liveness, secs + 1, process + 2, Kind::Ok, Read);
             }
-            let check = check_liveness_at(liveness, 30, disconnected);
-            (check.verdict, check.at, check.detail.unwrap_or_default())
+            check_liveness_at(&liveness, 30, disconnected)
         };
+
         // The bound for the next successful write starts at 11 s, when client 0 gets its first response.
-        let (verdict, since, why) = judge(|_| Some(Kind::Info), &[1]);
-        assert_eq!((verdict, since), (Verdict::Invalid, Some(time_from_secs(16))));
-        let story =
-            "all clients have waited since 11.000000000s for a response to any write, such as write (null)";
-        assert!(why.contains(story) && why.contains("no write completed"), "{why}");
-        let (verdict, since, why) = judge(|secs| Some(if secs == 20 { Kind::Ok } else { Kind::Info }), &[1]);
-        assert_eq!((verdict, since), (Verdict::Invalid, Some(time_from_secs(16))));
-        assert!(why.contains("until 21.000000000s"), "{why}");
+        let stall = expect_stall(judge(|_| Some(Kind::Info), &[1]));
+        assert_eq!(stall.scope, LivenessScope::All(ReadWriteFilter::Writes));
+        assert_eq!([stall.since, stall.limit], [11, 16].map(time_from_secs));
+        assert_eq!(stall.answered, None);
+
+        let stall = expect_stall(judge(|secs| Some(if secs == 20 { Kind::Ok } else { Kind::Info }), &[1]));
+        assert_eq!(stall.limit, time_from_secs(16));
+        assert_eq!(stall.answered, Some(time_from_secs(21)));
+
         // Client 0 can reach only some of the nodes.
-        assert_eq!(judge(|_| Some(Kind::Info), &[0, 1]).0, Verdict::Valid);
+        assert_eq!(judge(|_| Some(Kind::Info), &[0, 1]), LivenessVerdict::Live);
         // Client 0 writes rarely, but its writes complete.
-        assert_eq!(judge(|secs| (secs % 9 == 0).then_some(Kind::Ok), &[1]).0, Verdict::Valid);
+        assert_eq!(judge(|secs| (secs % 9 == 0).then_some(Kind::Ok), &[1]), LivenessVerdict::Live);
     }
 
     #[test]
     fn disconnected_client_does_not_violate_liveness() {
-        let judge = |disconnected: usize| {
-            check_liveness_at(create_liveness_check(&[(11, 1, Kind::Invoke)]), 30, &[disconnected]).verdict
-        };
-        assert_eq!([judge(0), judge(1)], [Verdict::Invalid, Verdict::Valid]);
-    }
+        let liveness = create_liveness_check(&[(11, 1, Kind::Invoke)]);
 
-    #[test]
-    fn liveness_violation_describes_the_waiting_client() {
-        let mut liveness = create_liveness_check(&[(11, 3, Kind::Invoke)]);
-        liveness.last_write = Some(time_from_secs(9));
-        assert_eq!(
-            check_liveness_at(liveness, 30, &[]).detail.unwrap(),
-            "no response within 5s, although all faults ended at 10.000000000s; \
-             the last write completed 21s before the end; \
-             client 1 has waited since 11.000000000s for its read (null); n0 is idle"
-        );
+        assert_eq!(expect_stall(check_liveness_at(&liveness, 30, &[0])).scope, LivenessScope::Client(1));
+        assert_eq!(check_liveness_at(&liveness, 30, &[1]), LivenessVerdict::Live);
     }
 
     #[test]
     fn skipped_liveness_check_has_a_reason() {
-        let detail = |liveness: LivenessChecker, end, can_complete: Result<(), String>| {
-            let describe = || unreachable!("nothing is wrong");
-            let state = ClusterState {
-                can_complete,
-                inconclusive_reason: None,
-                is_connected: &|_| true,
-                describe: &describe,
-            };
-            let check = liveness.check_liveness(time_from_secs(end), &state);
-            assert_eq!((check.verdict, check.was_check_possible()), (Verdict::Valid, false));
-            check.detail.unwrap()
+        let explain = |liveness: &LivenessChecker, end, can_complete: Result<(), String>| {
+            let is_connected = Box::new(|_| true);
+            let state = ClusterState { can_complete, inconclusive_reason: None, is_connected };
+            match liveness.check_liveness(time_from_secs(end), &state) {
+                LivenessVerdict::Undecided(why) => why,
+                other => panic!("{other:?}"),
+            }
         };
-        let waits = || create_liveness_check(&[(11, 3, Kind::Invoke)]);
-        assert_eq!(
-            detail(waits(), 30, Err("all nodes have crashed".to_owned())),
-            "not judged, because all nodes have crashed; no write completed"
-        );
-        let why = "not judged, because the run ends 4s after the last fault, and the liveness bound is 5s";
-        assert!(detail(waits(), 14, Ok(())).starts_with(why));
-        assert!(detail(waits(), 9, Ok(())).contains("faults may last until 10.000000000s"));
-        let endless = LivenessChecker { from: Err("faults never end".to_owned()), ..waits() };
-        assert!(detail(endless, 30, Ok(())).starts_with("not judged, because faults never end"));
+
+        let waits = create_liveness_check(&[(11, 3, Kind::Invoke)]);
+        assert_eq!(explain(&waits, 30, Err("all nodes have crashed".to_owned())), "all nodes have crashed");
+        let why = "the run ends 4s after the last fault, and the liveness bound is 5s";
+        assert_eq!(explain(&waits, 14, Ok(())), why);
+        assert!(explain(&waits, 9, Ok(())).contains("faults may last until 10.000000000s"));
+
+        let endless = LivenessChecker { from: Err("faults never end".to_owned()), ..waits };
+        assert_eq!(explain(&endless, 30, Ok(())), "faults never end");
     }
 }

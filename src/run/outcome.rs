@@ -67,7 +67,7 @@ impl Outcome {
 
     /// The liveness check needs enough time and enough available nodes after the faults.
     pub fn was_liveness_checked(&self) -> bool {
-        self.checks.iter().any(|check| check.name == LIVENESS && check.was_check_possible())
+        self.checks.iter().any(|check| check.name == LIVENESS)
     }
 
     pub fn violation(&self) -> Option<&CheckResult> {
@@ -90,7 +90,7 @@ pub struct CheckResult {
 }
 
 impl CheckResult {
-    /// If a check was not possible, the verdict is `valid`, and `detail` contains the reason.
+    /// Returns false for the entries of [`Outcome::not_judged`]. Their verdict is `valid`, and `detail` is the reason.
     pub fn was_check_possible(&self) -> bool {
         !self.detail.as_ref().is_some_and(|detail| detail.starts_with(NOT_JUDGED))
     }
@@ -106,12 +106,14 @@ pub const CHECKS: &[CheckSpec] = &[
         doc: "After faults end, every client gets a response in time (`liveness.within`), and both reads and writes complete.",
     },
     CheckSpec { name: LIMITS, doc: "The run was not ended by a limit." },
+    CheckSpec { name: EVIDENCE, doc: "At least one operation succeeded." },
     CheckSpec { name: PANIC, doc: "No assertion in the protocol's code failed." },
 ];
 
 pub const LINEARIZABILITY: &str = "linearizability";
 pub const LIVENESS: &str = "liveness";
 pub const LIMITS: &str = "limits";
+pub(super) const EVIDENCE: &str = "evidence";
 pub const PANIC: &str = "panic";
 
 /// Prefix of [`CheckResult::detail`] if the check was not possible.

@@ -4,19 +4,21 @@ use std::fmt;
 
 use super::accounts::{Accounts, DataDescription, EndedRun, Sharding};
 use super::consistency::{HistoryChecker, expect_valid_history};
-use super::convergence::{compare_replicas, explain_missing_leader};
+use super::convergence::Convergence;
 use super::event_loop::{RunEnd, execute_run};
+use super::extra_time::ExtraTime;
 use super::invariants::check_invariants;
-use super::liveness::{ClusterState, LivenessChecker, explain_short_client_timeout, has_scheduled_faults};
+use super::liveness::{LivenessChecker, has_scheduled_faults};
 use super::observer::RunObserver;
-use super::outcome::{CheckResult, LIMITS, Measures, Outcome};
+use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, Outcome};
 use super::panics::catch_panic_in_sweep;
+use super::recovery::{Cluster, RecoveryResults};
 use super::trace::Watcher;
 use crate::base::keys::Settings;
-use crate::base::{ClientId, NodeId, Seed, SimDuration, SimTime};
+use crate::base::{Seed, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Model, ModelName, SelectedModel, Verdict};
 use crate::engine::{NodeConfig, World, WorldConfig};
-use crate::monitor::{CONVERGENCE, Monitor};
+use crate::monitor::Monitor;
 use crate::process::{Client, FinalState, Lineage, NoClient, Process};
 use crate::scenario::{NodeSettings, Scenario};
 use crate::workload::{CalmWorkload, SECTION as CLIENTS};
@@ -39,6 +41,7 @@ struct ClusterSetup<P: Process> {
     admin: fn(&str) -> Option<P::Admin>,
     max_damaged_disks: Option<u32>,
     data: DataDescription<P>,
+    allows_extra_time: bool,
 }
 
 impl<P: Process> fmt::Debug for ClusterSetup<P> {
@@ -57,6 +60,7 @@ impl<P: Process> Simulation<P, NoClient, ()> {
                 admin: |_| None,
                 max_damaged_disks: None,
                 data: DataDescription::default(),
+                allows_extra_time: true,
             },
             clients: Vec::new(),
             monitor: (),
@@ -157,6 +161,11 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         self
     }
 
+    pub(crate) fn without_extra_time(mut self) -> Self {
+        self.cluster.allows_extra_time = false;
+        self
+    }
+
     /// Runs `scenario` with `seed`, and checks the run. A violation of an invariant ends the run.
     pub fn run(self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome
     where
@@ -166,6 +175,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let Simulation { mut cluster, clients, monitor, model, quorum, recovery_time } = self;
         let data = std::mem::take(&mut cluster.data);
         let quorum = quorum.unwrap_or(scenario.nodes as usize / 2 + 1);
+        let allows_extra_time = cluster.allows_extra_time;
         let mut world = cluster.create_world(scenario, seed, clients);
         let liveness = LivenessChecker::new(scenario, recovery_time);
         let mut observer = RunObserver::new(scenario, seed, monitor, liveness, &model, watcher);
@@ -175,10 +185,13 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let (ending, panic) = executed.map_or_else(|text| (RunEnd::Violation, Some(text)), |end| (end, None));
         let limit = if let RunEnd::Limit(why) = &ending { Some(why.clone()) } else { None };
         let is_complete = !matches!(ending, RunEnd::Limit(_) | RunEnd::Violation);
-        let ended = if ending == RunEnd::Duration { SimTime::ZERO + scenario.duration } else { world.now() };
+        let reached_duration = ending == RunEnd::Duration;
+        let is_at_end = reached_duration || ending == RunEnd::Stopped;
+        let ended = if is_at_end { SimTime::ZERO + scenario.duration } else { world.now() };
 
-        let RunObserver { monitor, recorder, faults, watcher, impossible, liveness, backlog, states, .. } =
-            observer;
+        let RunObserver {
+            monitor, recorder, faults, watcher, impossible, mut liveness, backlog, states, ..
+        } = observer;
         let (operations, history) = (recorder.counts(), recorder.finish());
         let all = expect_valid_history(history.operations());
         let first_fault = faults.recorded.first().map(|fault| fault.at);
@@ -186,23 +199,12 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             EndedRun { scenario, history: &history, operations: &all, model: &model, first_fault, ended };
         let Accounts { losses, outages, write_outages, shards } = data.take_accounts(&world, &run);
         let case = expect_valid_history(model.case(&history, all));
-        let mut final_checks = Vec::new();
-        let mut convergence = (Verdict::Unknown, Some("the run ended early".to_owned()), None);
-        if is_complete {
-            if scenario.promises.contains(&ConsistencyPromise::Convergence) {
-                let why = explain_missing_leader(&world, quorum);
-                let why = why.or_else(|| liveness.explain_incomplete_convergence(ended));
-                let replicas = world.list_stored_values_by_replica(scenario.clients.keys);
-                let stores = |node, key| world.process(node).is_some_and(|process| process.stores_key(key));
-                convergence = compare_replicas(&replicas, stores, why);
-            }
-            final_checks = match ending {
-                RunEnd::Recovered(checks) => checks,
-                _ => check_final_cluster_state(scenario, &world, quorum, &monitor, liveness, backlog),
-            };
-        }
-        let not_judged = final_checks.extract_if(.., |check| !check.was_check_possible()).collect();
-        let mut causes = Vec::new();
+
+        liveness.count_clock_steps_as_faults(world.find_end_of_clock_steps(), &history);
+        let cluster = Cluster { scenario, world: &world, monitor: &monitor, quorum, backlog };
+        let (convergence, recovery) = check_final_state(&cluster, ending, &liveness, ended);
+
+        let mut causes = recovery.causes;
         let checker = HistoryChecker {
             history: &history,
             case: &case,
@@ -212,7 +214,9 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             causes: &mut causes,
         };
         let stopped = impossible.zip(Some(ended));
-        let (report, history_checks) = checker.check_levels(&scenario.promises, &convergence, stopped);
+        let (report, history_checks) =
+            checker.check_levels(&scenario.promises, &convergence.verdict, stopped);
+        convergence.replace_cause(&mut causes);
         let measures = if is_complete {
             Measures::with_losses(scenario, &history, &case, &model, losses)
         } else {
@@ -220,26 +224,15 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
         };
         let invariants = check_invariants(scenario, &monitor, panic, ended, &mut causes);
-        let mut checks = sort_checks(scenario, [invariants, history_checks, final_checks]);
+        let invariant_count = invariants.len();
+        let mut checks = sort_checks(scenario, [invariants, history_checks, recovery.judged]);
         let cut = |why| CheckResult { name: LIMITS, verdict: Verdict::Unknown, detail: Some(why), at: None };
         checks.extend(limit.map(cut));
-        Outcome {
-            scenario: scenario.name.clone(),
-            protocol: scenario.protocol.clone(),
-            seed,
-            forks: scenario.forks_of_seed(seed).to_vec(),
-            verdict: combine_verdicts(&checks),
+
+        let mut outcome = Outcome {
             checks,
-            not_judged,
+            not_judged: recovery.not_judged,
             causes,
-            digest: world.digest(),
-            counters: *world.counters(),
-            has_default_message_size: world.has_default_message_size(),
-            leader_terms: monitor.leader_terms(),
-            leader_changes: monitor.leader_changes(),
-            protocol_events: monitor.protocol_events(),
-            protocol_counters: monitor.protocol_counters(),
-            election: monitor.election(),
             ended,
             strikes: faults.recorded,
             node_faults: faults.node_faults,
@@ -252,8 +245,17 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             write_outages,
             shards,
             states: states.map(|states| states.reached).unwrap_or_default(),
-            injections: world.take_injections(),
+            ..collect_figures(scenario, seed, &mut world, &monitor)
+        };
+
+        // The extra time changes the world and the monitor, so `outcome` must have all figures by now.
+        if allows_extra_time && reached_duration && recovery.needs_extra_time {
+            let extra_time = ExtraTime::new(scenario, &mut world, quorum, monitor, &liveness, &outcome);
+            extra_time.judge_liveness(liveness.has_served_workload(), watcher, &mut outcome);
+            sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
         }
+        decide_verdict(&mut outcome);
+        outcome
     }
 }
 
@@ -289,63 +291,88 @@ impl<P: Process> ClusterSetup<P> {
     }
 }
 
+/// `ended` is the time at which the run ended.
+fn check_final_state<P: Process, C, M: Monitor<P::Observation>>(
+    cluster: &Cluster<'_, P, C, M>,
+    ending: RunEnd,
+    liveness: &LivenessChecker,
+    ended: SimTime,
+) -> (Convergence, RecoveryResults) {
+    let Cluster { scenario, world, quorum, .. } = *cluster;
+    let recovery = match ending {
+        RunEnd::Limit(_) | RunEnd::Violation => {
+            return (Convergence::unknown("the run ended early"), RecoveryResults::default());
+        }
+        RunEnd::Recovered(judged) => RecoveryResults { judged, ..RecoveryResults::default() },
+        RunEnd::Duration | RunEnd::Stopped | RunEnd::NotJudged => cluster.check_recovery(liveness),
+    };
+
+    if !scenario.promises.contains(&ConsistencyPromise::Convergence) {
+        return (Convergence::unknown("the scenario does not require this level"), recovery);
+    }
+    let excuse = liveness.explain_incomplete_convergence(ended);
+    (Convergence::check(world, scenario.clients.keys, quorum, excuse), recovery)
+}
+
+/// Returns an outcome with the figures of the engine and of the monitor, and without checks.
+fn collect_figures<P: Process, C: Client<P>>(
+    scenario: &Scenario,
+    seed: Seed,
+    world: &mut World<P, C>,
+    monitor: &impl Monitor<P::Observation>,
+) -> Outcome {
+    Outcome {
+        scenario: scenario.name.clone(),
+        protocol: scenario.protocol.clone(),
+        seed,
+        forks: scenario.forks_of_seed(seed).to_vec(),
+        digest: world.digest(),
+        counters: *world.counters(),
+        has_default_message_size: world.has_default_message_size(),
+        leader_terms: monitor.leader_terms(),
+        leader_changes: monitor.leader_changes(),
+        protocol_events: monitor.protocol_events(),
+        protocol_counters: monitor.protocol_counters(),
+        election: monitor.election(),
+        injections: world.take_injections(),
+        ..Outcome::default()
+    }
+}
+
 /// Scripts depend on the order of the checks in the results of a run.
 fn sort_checks(scenario: &Scenario, [invariants, history, end]: [Vec<CheckResult>; 3]) -> Vec<CheckResult> {
-    let is_last = has_scheduled_faults(scenario) || scenario.liveness.within.is_some();
-    let (last, first): (Vec<_>, Vec<_>) =
-        end.into_iter().partition(|check| is_last || check.verdict == Verdict::Invalid);
+    let (first, last): (Vec<_>, Vec<_>) =
+        end.into_iter().partition(|check| precedes_history(scenario, check));
     [invariants, first, history, last].concat()
 }
 
-fn combine_verdicts(checks: &[CheckResult]) -> Verdict {
-    let occurs = |verdict: &Verdict| checks.iter().any(|check| check.verdict == *verdict);
-    [Verdict::Invalid, Verdict::Unknown].into_iter().find(occurs).unwrap_or(Verdict::Valid)
+/// Gives `liveness`, which the extra time has appended, the place that it has in a longer run.
+fn sort_check_of_extra_time(scenario: &Scenario, checks: &mut Vec<CheckResult>, invariant_count: usize) {
+    if let Some(check) = checks.pop_if(|check| check.name == LIVENESS && precedes_history(scenario, check)) {
+        checks.insert(invariant_count, check);
+    }
 }
 
-fn check_final_cluster_state<P: Process, C, M: Monitor<P::Observation>>(
-    scenario: &Scenario,
-    world: &World<P, C>,
-    quorum: usize,
-    monitor: &M,
-    liveness: LivenessChecker,
-    backlog: Option<(SimDuration, NodeId)>,
-) -> Vec<CheckResult> {
-    let end = SimTime::ZERO + scenario.duration;
-    let clients = &scenario.clients;
-    // Clients send a request again after a long wait, and these retries increase the backlog.
-    let is_overload = |backlog: &SimDuration| *backlog > clients.retry.min(clients.timeout);
-    let overload = backlog.max(world.find_longest_inbox()).filter(|(backlog, _)| is_overload(backlog));
-    let overload = overload.map(|(backlog, node)| {
-        format!("the cluster is overloaded: {node} needed {backlog} to handle its waiting requests")
-    });
-    let can_complete = world.check_availability_of_quorums(quorum);
-    let connected = world.find_nodes_connected_to_leader();
-    let can_converge = can_complete.is_ok() && overload.is_none();
-    let since = liveness.calculate_convergence_deadline(end).filter(|_| can_converge);
-    let convergence = since.and_then(|since| monitor.convergence(since, &connected)).map(|result| {
-        let no_leader = "there is no leader, although enough nodes are available and connected";
-        let result = if connected.is_empty() { Err(no_leader.to_owned()) } else { result };
-        let verdict = if result.is_ok() { Verdict::Valid } else { Verdict::Invalid };
-        CheckResult { name: CONVERGENCE.name, verdict, detail: result.err(), at: None }
-    });
+/// `check` judges the recovery of the cluster.
+fn precedes_history(scenario: &Scenario, check: &CheckResult) -> bool {
+    !has_scheduled_faults(scenario) && scenario.liveness.within.is_none() && check.verdict != Verdict::Invalid
+}
 
-    // A client with a short timeout gives up before it asks a second node.
-    let all_available = || match world.check_availability_of_all_nodes() {
-        Err(why) if clients.retry >= clients.timeout => Err(format!(
-            "clients send each operation to one node only, because `retry` is not below `timeout`, and need {why}"
-        )),
-        _ => Ok(()),
-    };
-    let state = ClusterState {
-        can_complete: can_complete.and_then(|()| all_available()),
-        inconclusive_reason: explain_short_client_timeout(scenario).or(overload),
-        is_connected: &|client| world.can_client_reach_quorums(ClientId(client as u32), quorum),
-        describe: &|| {
-            let has_lost_leader = monitor.leader_terms() > 0 && world.leader().is_none();
-            let leader = if has_lost_leader { ", and there is no leader" } else { "" };
-            let available = world.describe_available_quorum_members(quorum);
-            format!("{available}{leader}; {}", world.describe_waiting_nodes())
-        },
-    };
-    convergence.into_iter().chain([liveness.check_liveness(end, &state)]).collect()
+fn decide_verdict(outcome: &mut Outcome) {
+    let occurs = |verdict: &Verdict| outcome.checks.iter().any(|check| check.verdict == *verdict);
+    outcome.verdict = [Verdict::Invalid, Verdict::Unknown].into_iter().find(occurs).unwrap_or(Verdict::Valid);
+
+    if outcome.verdict == Verdict::Valid && outcome.operations.ok == 0 {
+        let detail = match outcome.operations.total() {
+            0 => "clients started no operation".to_owned(),
+            total => format!("0 of {total} operations succeeded"),
+        };
+        outcome.verdict = Verdict::Unknown;
+        outcome.checks.push(CheckResult {
+            name: EVIDENCE,
+            verdict: Verdict::Unknown,
+            detail: Some(detail),
+            at: None,
+        });
+    }
 }

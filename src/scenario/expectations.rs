@@ -166,7 +166,9 @@ impl Decoder<'_> {
 
     fn report_invalid_event_target(&mut self, sight: &str, target: &Target, table: &DecodedTable) {
         let is_random = match target {
-            Target::Role { target, .. } => !matches!(**target, Target::All | Target::Leader),
+            Target::Role { target, .. } => {
+                !matches!(**target, Target::All | Target::Leader | Target::Follower)
+            }
             Target::Random | Target::Some(_) | Target::Minority | Target::Next => true,
             _ => target.depends_on_moment(),
         };
@@ -175,7 +177,7 @@ impl Decoder<'_> {
             let label = format!("with a target, expected {names}, found `{sight}`");
             self.add_error(table.keys["target"].clone(), "`target` conflicts with `sometimes`", label);
         } else if is_random {
-            let label = "expected \"leader\", node ids, a place or a role";
+            let label = "expected \"leader\", \"follower\", node ids, a place or a role";
             self.add_error(table.value_span("target"), "this target does not select specific nodes", label);
         }
     }

@@ -129,6 +129,21 @@ impl OperationSchedule {
         }
     }
 
+    /// Removes the time `until`, and shortens long pauses, so that a stall shows soon.
+    pub(super) fn continue_after_run(&mut self, now: SimTime, draws: &mut impl Draw) {
+        const MAX_THINK: SimDuration = SimDuration::from_ms(250);
+
+        // The operations that were due since `until` must not all start at once.
+        if let Some(arrivals) = self.arrivals.as_mut().filter(|_| self.end <= now) {
+            while arrivals.next_start_time(draws) < now {}
+        }
+
+        self.end = SimTime::MAX;
+        if self.think.median() > MAX_THINK {
+            self.think = MAX_THINK.into();
+        }
+    }
+
     /// Returns the time `until`, after which clients start no new operations.
     pub fn end(&self) -> SimTime {
         self.end

@@ -110,6 +110,17 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         }
         lane.send(&self.setup, ctx);
     }
+
+    fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
+        self.schedule.continue_after_run(ctx.now(), &mut ctx.workload());
+        self.is_reading_back = false;
+
+        // In a closed loop, the end of a pending operation schedules the next one.
+        if self.setup.config.open.is_some() || self.free_lanes.len() == self.lanes.len() {
+            ctx.cancel_timer(NEXT);
+            self.schedule_next_operation(ctx);
+        }
+    }
 }
 
 impl<S> ServiceClient<S> {

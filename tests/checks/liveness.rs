@@ -107,17 +107,6 @@ fn cluster_recovers_after_all_faults_are_cleared() {
     }
 }
 
-/// The same faults without `[liveness] after`.
-#[test]
-fn liveness_is_not_checked_while_faults_continue() {
-    let text = LASTING_FAULTS.replace("CORE", "").replace("[liveness]\nafter = \"10s\"\nwithin = \"5s\"", "");
-    for seed in 0..3 {
-        let outcome = run(&text, seed);
-        assert!(why_not(&outcome).starts_with("the `crash` fault may go on to the end of the run"));
-        assert_ne!(outcome.verdict, Verdict::Invalid);
-    }
-}
-
 #[test]
 fn liveness_detects_candidate_that_never_campaigns_again() {
     let text = r#"
@@ -139,7 +128,7 @@ within = "5s"
         (0..20).map(|seed| run(text, seed)).find(|outcome| outcome.verdict == Verdict::Invalid).unwrap();
     let (verdict, detail) = judged(&failed);
     assert_eq!(verdict, Verdict::Invalid);
-    assert!(detail.contains("has waited since") && detail.contains("n4 "), "{detail}");
+    assert!(detail.contains("got a response within 5s") && detail.contains("\nn4 "), "{detail}");
     assert!(detail.contains("has no leader") || detail.contains("is a candidate"), "{detail}");
     let sound = text.replace("\"raft/stands-once\"", "");
     for seed in 0..20 {
@@ -147,7 +136,7 @@ within = "5s"
     }
 }
 
-/// Without `[liveness]` the check starts after the last scheduled fault, unless message loss is high.
+/// Without `[liveness]` the check starts after the last scheduled fault, or else in the extra time.
 #[test]
 fn liveness_is_checked_after_the_last_scheduled_fault() {
     let text = |after: &str| {
@@ -157,13 +146,8 @@ fn liveness_is_checked_after_the_last_scheduled_fault() {
     };
     assert_eq!(judged(&run(&text(""), 1)), (Verdict::Valid, ""));
     assert_eq!(judged(&run(&text("[network]\nloss = 0.01\n"), 1)), (Verdict::Valid, ""));
-    let lossy = run(&text("[network]\nloss = 0.2\n"), 1);
-    assert!(why_not(&lossy).starts_with("20 % of messages may be lost to the end of the run"));
-    let short = run(&text("").replace("40s", "15s"), 1);
-    assert!(
-        why_not(&short).starts_with("the run ends 3s after the last fault, and the liveness bound is 5.")
-    );
-    assert!(why_not(&short).contains("; the last write completed "));
+    assert_eq!(judged(&run(&text("[network]\nloss = 0.2\n"), 1)), (Verdict::Valid, ""));
+    assert_eq!(judged(&run(&text("").replace("40s", "15s"), 1)), (Verdict::Valid, ""));
     assert_eq!(judged(&run("duration = \"20s\"", 1)), (Verdict::Valid, ""), "no faults");
 }
 

@@ -4,7 +4,7 @@ use atropos::base::Seed;
 use atropos::check::Verdict;
 use atropos::registry;
 use atropos::run::{CheckResult, LIVENESS, Outcome};
-use atropos::scenario::{Source, read};
+use atropos::scenario::{Scenario, Source, read};
 
 /// Runs a Raft scenario.
 pub(crate) fn run(text: &str, seed: u64) -> Outcome {
@@ -13,9 +13,24 @@ pub(crate) fn run(text: &str, seed: u64) -> Outcome {
 
 /// Runs a scenario of any protocol.
 pub(crate) fn run_any(text: &str, seed: u64) -> Outcome {
+    registry::run(&read_scenario(text), Seed(seed), &mut ())
+}
+
+pub(crate) fn read_scenario(text: &str) -> Scenario {
     let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
-    let scenario = read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)));
-    registry::run(&scenario, Seed(seed), &mut ())
+    read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)))
+}
+
+#[track_caller]
+pub(crate) fn assert_live(outcome: &Outcome, context: &str) {
+    assert_eq!(judged(outcome), (Verdict::Valid, ""), "{context}");
+}
+
+/// The check and the kind of the first violation, such as `liveness/no-leader`.
+#[track_caller]
+pub(crate) fn failure_kind(outcome: &Outcome) -> String {
+    let cause = outcome.cause().unwrap_or_else(|| panic!("{:?} {:?}", outcome.checks, outcome.not_judged));
+    cause.name_failure_kind()
 }
 
 fn liveness(outcome: &Outcome) -> &CheckResult {

@@ -3,6 +3,9 @@
 mod canaries;
 mod consistency_levels;
 mod during_run;
+mod extra_time;
+mod false_verdicts;
+mod follower_target;
 mod liveness;
 mod liveness_check;
 mod proven_losses;

@@ -1,6 +1,6 @@
 //! The liveness check finds stalled clusters with any members and clients. It accepts clusters that lack a quorum.
 
-use crate::liveness_check::{judged, run, run_any, why_not};
+use crate::liveness_check::{failure_kind, judged, run, run_any, why_not};
 use atropos::check::Verdict;
 
 /// Two of five nodes crash, the leader among them. The planted bug can prevent the other three from electing a leader.
@@ -37,11 +37,8 @@ fn cluster_without_leader_is_invalid_after_18_seconds() {
     let outcome = run(&text, 0);
     let (verdict, detail) = judged(&outcome);
     assert_eq!((verdict, outcome.verdict), (Verdict::Invalid, Verdict::Invalid));
-    assert!(detail.contains("the last write completed 18."), "{detail}");
-    assert!(
-        detail.contains("n2, n3 and n4 of the 5 voting members are available, and there is no leader"),
-        "{detail}"
-    );
+    assert_eq!(outcome.causes.last().unwrap().name_failure_kind(), "liveness/no-leader");
+    assert!(detail.contains("\nn0 has crashed\nn1 has crashed\nn2 is a pre-candidate"), "{detail}");
     // Without the bug, votes are split as often, but a leader is eventually elected.
     assert_eq!(violations(&text.replace("\"raft/keeps-leader-as-pre-candidate\"", ""), 40), 0);
 }
@@ -161,10 +158,8 @@ within = "9s"
     let outcome = run(&text, 0xdf);
     let (verdict, detail) = judged(&outcome);
     assert_eq!(verdict, Verdict::Invalid);
-    assert!(
-        detail.contains("n0 and n1 of the 3 voting members are available, and there is no leader"),
-        "{detail}"
-    );
+    assert!(detail.starts_with("there is no leader"), "{detail}");
+    assert!(failure_kind(&outcome).ends_with("/no-leader"));
     // Without a leader, the membership change was never applied: four of seven members have crashed.
     assert!(
         why_not(&run(&text, 0x1b))
@@ -312,8 +307,8 @@ fn liveness_violation_lists_partitioned_nodes() {
     let outcome = run(text, 0);
     let (verdict, detail) = judged(&outcome);
     assert_eq!(verdict, Verdict::Invalid, "{detail}");
-    let members = "n2, n3 and n4 of the 5 voting members are available, a partition cuts off n0 and n1";
-    assert!(detail.contains(members), "{detail}");
+    let is_cut_off = detail.lines().skip(1).take(5).map(|line| line.ends_with("a partition cuts it off"));
+    assert_eq!(is_cut_off.collect::<Vec<_>>(), [true, true, false, false, false], "{detail}");
 }
 
 /// Under overload, requests wait at the leader for longer than the client timeout. This does not violate liveness.

@@ -196,12 +196,12 @@ fn unwritable_regressions_folder_does_not_discard_the_table() {
     let rare = STALE.replace("count = 10", "count = 5").replace("\"1ms\"\nkeys", "\"20ms\"\nkeys");
     folder.write("rare.toml", rare.replace("300ms", "100ms"));
     folder.write("notes", "");
-    let refused = folder.atropos("sweep rare.toml --seeds 20..100 --regressions notes").with(2);
+    let refused = folder.atropos("sweep rare.toml --seeds 2970..3050 --regressions notes").with(2);
     assert!(refused.err.contains("cannot write `notes`"), "{}", refused.err);
     assert!(refused.err.contains("\n0 of 80 seeds were finished; "), "{}", refused.err);
     assert!(refused.out.is_empty() && folder.files("results").is_empty(), "{refused:#?}");
     // The pipe is too small for the output of 78 runs, so the sweep waits until the folder is unwritable.
-    let (child, mut out) = start(&folder, "sweep rare.toml --seeds 20..100 --regressions kept --json");
+    let (child, mut out) = start(&folder, "sweep rare.toml --seeds 2970..3050 --regressions kept --json");
     folder.write("kept", "");
     std::io::copy(&mut out, &mut std::io::sink()).unwrap();
     let ended = Ended::new(child.wait_with_output().unwrap()).with(2);
@@ -401,7 +401,7 @@ fn outdated_failures_are_removed() {
     assert!(failures.len() > 2, "{failures:?}");
     // Failures stay valid while the scenario is unchanged, even if the table has other seeds.
     assert!(!sweep("0..12").out.contains("of earlier failures"), "the table contains these seeds");
-    let other = sweep("100..101");
+    let other = sweep("105..106");
     let count = failures.len();
     let note =
         format!("\nkept {count} result folders of earlier failures that are not in the new sweep.csv\n");

@@ -32,14 +32,22 @@ pub enum Target {
         /// A target in [`Target::WORDS`] that selects among the nodes with the role, such as `leader`.
         target: Box<Target>,
     },
+    /// A random available member that does not lead. Without a leader, the fault hits no node.
+    Follower,
 }
 
 impl Target {
-    pub const WORDS: [&'static str; 7] = ["leader", "random", "minority", "next", "all", "itself", "peer"];
+    pub const WORDS: [&'static str; 8] =
+        ["leader", "follower", "random", "minority", "next", "all", "itself", "peer"];
 
     /// Describes each word in [`Target::WORDS`], and examples of targets with a place or a role.
-    pub const DESCRIPTIONS: [(&'static str, &'static str); 11] = [
+    pub const DESCRIPTIONS: [(&'static str, &'static str); 12] = [
         ("leader", "The running node that leads with the highest term. Without a leader, no node."),
+        (
+            "follower",
+            "One random member that is running and does not lead. If only some nodes store data, one of these. \
+             Without a leader or without such a member, no node.",
+        ),
         ("random", "One random node."),
         ("minority", "Random nodes: as many as can fail while a majority stays available."),
         ("next", "Each node in turn, one at each occurrence."),
@@ -60,9 +68,9 @@ impl Target {
         ),
     ];
 
-    const WORD_TARGETS: [Target; 7] = {
-        use Target::{All, Itself, Leader, Minority, Next, Peer, Random};
-        [Leader, Random, Minority, Next, All, Itself, Peer]
+    const WORD_TARGETS: [Target; 8] = {
+        use Target::{All, Follower, Itself, Leader, Minority, Next, Peer, Random};
+        [Leader, Follower, Random, Minority, Next, All, Itself, Peer]
     };
 
     /// Returns true if only a fault at a critical moment can have this target.

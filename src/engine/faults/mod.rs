@@ -13,7 +13,7 @@ use super::observer::{Happening, Observer};
 use super::queue::Entry;
 use super::world::{World, WorldConfig};
 use crate::base::keys::Target;
-use crate::base::{Draw, LinkId, NodeId, RandomStreamId, SimDuration};
+use crate::base::{Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime};
 use crate::clocks::Clock;
 use crate::faults::{Action, Fault, Healing};
 use crate::network::Shape;
@@ -58,7 +58,10 @@ impl<P: Process, C> World<P, C> {
             self.core.latest_fault = self.core.now;
         }
         match event {
-            FaultEvent::Occurrence { .. } | FaultEvent::AtMoment { .. } | FaultEvent::NextStep { .. }
+            FaultEvent::Occurrence { .. }
+            | FaultEvent::AtMoment { .. }
+            | FaultEvent::NextStep { .. }
+            | FaultEvent::ClearAll
                 if self.schedule.is_over => {}
             FaultEvent::Occurrence { fault } => self.inject_fault(fault, observer),
             FaultEvent::AtMoment { fault, nodes } => {
@@ -249,6 +252,11 @@ impl<P: Process, C> World<P, C> {
                 let node = if *target == Target::Peer { peer } else { Some(node) };
                 return node.filter(|node| candidates.contains(node)).into_iter().collect();
             }
+            Target::Follower => {
+                let followers = self.list_followers(&group);
+                candidates.retain(|node| followers.contains(node));
+                1
+            }
             Target::Random => 1,
             Target::Some(count) => *count as usize,
             Target::Minority => (group.len() - 1) / 2,
@@ -308,6 +316,71 @@ impl<P: Process, C> World<P, C> {
         if let Some(shape) = Shape::create_group_partition(&[healthy.clone(), isolated]) {
             self.core.network.partitions.begin_partition(shape, true);
         }
+        self.clear_faults_of_links_and_random_faults();
+        for node in healthy {
+            self.recover_node(node, observer);
+        }
+        self.report_connected_node_groups(observer);
+    }
+
+    /// Ends all faults at the end of a run, except crashes and partitions that the scenario never ends. The cluster
+    /// must serve clients despite these.
+    pub(crate) fn end_faults<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) {
+        self.core.now = self.core.now.max(end);
+        let mut restarting = Vec::new();
+        let mut healing = Vec::new();
+
+        for event in self.core.events.iter() {
+            match event {
+                Event::Fault(FaultEvent::Heal { partition }) => healing.push(*partition),
+                Event::Fault(FaultEvent::Restart { node, incarnation })
+                    if self.core.nodes[node.index()].incarnation == *incarnation =>
+                {
+                    restarting.push(*node);
+                }
+                _ => {}
+            }
+        }
+
+        for action in self.list_future_actions() {
+            match action {
+                Action::Heal => {
+                    self.core.counters.heals += self.core.network.partitions.heal_all_partitions();
+                }
+                Action::Restart(
+                    Target::Nodes(nodes) | Target::Place { nodes, .. } | Target::Role { nodes, .. },
+                ) => {
+                    restarting.extend(nodes);
+                }
+                Action::Restart(_) => restarting = self.list_all_nodes(),
+                _ => {}
+            }
+        }
+
+        self.schedule.is_over = true;
+        self.core.clock.poll = None;
+        self.core.calm_share = Probability::ALWAYS;
+        for partition in healing {
+            self.core.network.partitions.heal_partition(partition);
+        }
+        self.clear_faults_of_links_and_random_faults();
+
+        restarting.retain(|node| !self.schedule.stay_crashed.contains(node));
+        for node in
+            self.filter_nodes(|node| self.core.nodes[node.index()].is_up() || restarting.contains(&node))
+        {
+            self.recover_node(node, observer);
+        }
+    }
+
+    /// Lists the faults that would occur again if the run went on.
+    fn list_future_actions(&self) -> Vec<Action> {
+        let recurs = |fault: &&Fault| fault.when.every.is_some() || fault.when.first.is_none();
+        let faults = self.schedule.faults.iter().filter(|_| !self.schedule.is_over).filter(recurs);
+        faults.filter(|fault| fault.when.until > self.core.now).map(|fault| fault.action.clone()).collect()
+    }
+
+    fn clear_faults_of_links_and_random_faults(&mut self) {
         self.core.network.link_faults = Default::default();
         self.core.network.clear_random_faults();
         self.core.message_faults = Vec::new();
@@ -315,10 +388,6 @@ impl<P: Process, C> World<P, C> {
         self.core.update_link_fault_flags();
         self.release_stalled_messages();
         self.deliver_pending_fifo_messages();
-        for node in healthy {
-            self.recover_node(node, observer);
-        }
-        self.report_connected_node_groups(observer);
     }
 
     /// `healing.core` is the probability that only a random majority of the nodes recovers.

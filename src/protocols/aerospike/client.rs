@@ -97,6 +97,15 @@ impl Client<Aerospike> for AerospikeClient {
             }
         }
     }
+
+    fn on_extra_time(&mut self, ctx: &mut ClientCtx) {
+        // The figures of the backup and the rollbacks are shared with the caller, and end with the run.
+        self.backup = None;
+        self.rollbacks = Rollbacks::default();
+        ctx.cancel_timer(BACKUP);
+
+        self.workload.on_extra_time(&mut RoutingContext { ctx, router: &mut self.router });
+    }
 }
 
 /// Sends commands to the masters of their partitions.

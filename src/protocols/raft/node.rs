@@ -225,7 +225,11 @@ impl<M: StateMachine> Process for Raft<M> {
         let latest = nodes.first().filter(|node| node.config.supports_member_changes())?;
         // A node that can win an election has the latest committed configuration. A removed node may lack it.
         let electable = nodes.iter().find(|node| node.can_win_election(available));
-        Some(electable.unwrap_or(latest).required_majorities())
+        let node = electable.unwrap_or(latest);
+
+        let members: Vec<NodeId> = node.membership.active_members.learners.iter(node.config.nodes).collect();
+        let learners = (!members.is_empty()).then_some(Quorum { role: "learners", members, needed: 0 });
+        Some(node.required_majorities().into_iter().chain(learners).collect())
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {

@@ -66,6 +66,10 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for ShardedCl
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<P>) {
         self.run_client(ctx, |client, ctx| client.on_timer(timer, ctx));
     }
+
+    fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
+        self.run_client(ctx, Client::on_extra_time);
+    }
 }
 
 /// Returns the router's reply to the client, if there is one.

@@ -1,0 +1,364 @@
+//! Lets a run go on past its end, without faults, until the check `liveness` has a verdict.
+//!
+//! ```text
+//!            run: digest, history, figures, trace    | extra time: only verdicts
+//! faults     x    x    x    x    x    x    x    x    |
+//! client 0   [read ok] [write ok]       [write ------|--- ok] [read ok]
+//! client 1      [write ok]   [read info]   [read ok] |   [write ok]   ^ every client is served
+//! ```
+//!
+//! The watcher sees no event of the extra time, but can end it. Monitors see all events, because a violation in
+//! the extra time is as real as an earlier one.
+
+use std::collections::BTreeSet;
+
+use super::cause::Cause;
+use super::event_loop::check_limits;
+use super::invariants::check_invariants;
+use super::limits::RunLimitChecker;
+use super::liveness::{LivenessChecker, LivenessVerdict};
+use super::outcome::Outcome;
+use super::panics::{CaughtPanic, catch_panic_in_sweep};
+use super::recovery::{Backlog, Cluster, RecoveryResults};
+use super::trace::Watcher;
+use crate::base::{NodeId, SimDuration, SimTime};
+use crate::check::Verdict;
+use crate::engine::{Happening, Observer, World};
+use crate::history::{Event, Kind};
+use crate::monitor::Monitor;
+use crate::process::{Client, Process};
+use crate::scenario::Scenario;
+
+/// The extra time inspects the cluster at this interval.
+const INSPECTION_INTERVAL: SimDuration = SimDuration::from_ms(250);
+/// Restarted and reconnected nodes may need heartbeats before they count as available.
+const MAX_UNAVAILABLE: SimDuration = SimDuration::from_secs(3);
+/// The extra time waits this long for a client that has no pending operation.
+const MAX_CLIENT_PAUSE: SimDuration = SimDuration::from_secs(1);
+/// The extra time waits this long if no client has a pending operation, or if a stall would be no violation.
+const MAX_INCONCLUSIVE: SimDuration = SimDuration::from_secs(5);
+/// The extra time has at most `MIN_EVENTS` events, and `EVENTS_PER_EVENT` more for each event of the run.
+const MIN_EVENTS: u64 = 5_000_000;
+const EVENTS_PER_EVENT: u64 = 10;
+const EVENTS_PER_WATCHER_CALL: u64 = 1 << 10;
+
+pub(super) struct ExtraTime<'a, P: Process, C, M> {
+    scenario: &'a Scenario,
+    world: &'a mut World<P, C>,
+    quorum: usize,
+    observer: ExtraTimeObserver<M>,
+    limits: RunLimitChecker,
+    /// The total number of events at which the extra time ends.
+    max_events: u64,
+    backlog: Backlog,
+    /// The latest time at which the cluster had its quorums.
+    last_available: SimTime,
+    last_write: String,
+}
+
+impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, C, M> {
+    /// `outcome` must already have all figures of the run.
+    pub(super) fn new(
+        scenario: &'a Scenario,
+        world: &'a mut World<P, C>,
+        quorum: usize,
+        monitor: M,
+        liveness: &LivenessChecker,
+        outcome: &Outcome,
+    ) -> Self {
+        let end = outcome.ended.max(world.now());
+        // A clock that was set back still delays the timers of its node.
+        let from = end.max(world.find_end_of_clock_steps());
+        let pending = list_pending_operations(outcome);
+        let has_kind = |is_read| outcome.history.events.iter().any(|event| event.f.is_read() == is_read);
+
+        let observer = ExtraTimeObserver {
+            monitor,
+            liveness: liveness.continue_after_run(from, &pending, outcome.operations.info),
+            from,
+            is_served: vec![false; scenario.clients.clients as usize],
+            unserved_clients: scenario.clients.clients as usize,
+            reads: Demand::new(has_kind(true)),
+            writes: Demand::new(has_kind(false)),
+            operations: outcome.operations.total(),
+            last_event: from,
+        };
+
+        ExtraTime {
+            scenario,
+            world,
+            quorum,
+            observer,
+            limits: RunLimitChecker::new(scenario.limits),
+            max_events: outcome.counters.events * (1 + EVENTS_PER_EVENT) + MIN_EVENTS,
+            backlog: None,
+            last_available: from,
+            last_write: liveness.describe_last_write(outcome.ended),
+        }
+    }
+
+    /// Replaces the check `liveness` in `outcome`. `has_recovered` is true if the run itself has served all clients
+    /// after its last fault, which decides if clients start no further operation.
+    pub(super) fn judge_liveness(
+        mut self,
+        has_recovered: bool,
+        watcher: &mut dyn Watcher,
+        outcome: &mut Outcome,
+    ) {
+        let end = outcome.ended;
+        let result = catch_panic_in_sweep(|| self.execute(end, has_recovered, watcher));
+        let verdict = match result {
+            Ok(Some(verdict)) => verdict,
+            Ok(None) => self.report_violations(None, outcome),
+            Err(panic) => self.report_violations(Some(panic), outcome),
+        };
+
+        let mut results = RecoveryResults::default();
+        self.cluster().report_liveness(verdict, &self.observer.liveness, &self.last_write, &mut results);
+        outcome.checks.extend(results.judged);
+        outcome.causes.extend(results.causes);
+        outcome.not_judged = results.not_judged;
+    }
+
+    /// Returns `None` if an invariant is violated.
+    fn execute(
+        &mut self,
+        end: SimTime,
+        has_recovered: bool,
+        watcher: &mut dyn Watcher,
+    ) -> Option<LivenessVerdict> {
+        if let Some(why) = explain_interruption(watcher) {
+            return Some(LivenessVerdict::Inconclusive(why));
+        }
+        self.world.end_faults(end, &mut self.observer);
+        self.world.start_extra_time_of_clients(&mut self.observer);
+
+        let mut now = self.world.now();
+        loop {
+            let inspection = now + INSPECTION_INTERVAL;
+            now = match self.execute_events(inspection, watcher) {
+                Ok(now) => now,
+                Err(why) => return Some(LivenessVerdict::Inconclusive(why)),
+            };
+
+            if self.observer.monitor.is_violated() {
+                return None;
+            }
+            if let Some(verdict) = self.inspect(now, has_recovered) {
+                return Some(verdict);
+            }
+        }
+    }
+
+    /// Stops at `until`, at a violation, or at the response that completes the proof of liveness, and returns that
+    /// time. The error describes a limit.
+    fn execute_events(&mut self, until: SimTime, watcher: &mut dyn Watcher) -> Result<SimTime, String> {
+        let was_served = self.observer.has_served_all();
+
+        while let Some(next) = self.world.next_due_time().filter(|next| *next <= until) {
+            if let Some(why) = self.explain_reached_limit(next, watcher) {
+                return Err(why);
+            }
+
+            self.world.step_until(until, &mut self.observer);
+            if self.observer.monitor.is_violated() || self.observer.has_served_all() != was_served {
+                return Ok(self.world.now());
+            }
+        }
+        Ok(until)
+    }
+
+    fn explain_reached_limit(&mut self, next: SimTime, watcher: &mut dyn Watcher) -> Option<String> {
+        let events = self.world.counters().events;
+        if events >= self.max_events {
+            return Some(format!(
+                "the extra time after the run reached its maximum number of events at {next}"
+            ));
+        }
+
+        if self.limits.is_check_due(events, self.world.pending(), self.world.count_sent_bytes())
+            && let Some(limit) = check_limits(self.world, &mut self.limits, next, self.observer.operations)
+        {
+            return Some(format!("in the extra time after its end, {limit}"));
+        }
+
+        if events.is_multiple_of(EVENTS_PER_WATCHER_CALL) { explain_interruption(watcher) } else { None }
+    }
+
+    /// Returns `None` if the verdict needs more time.
+    fn inspect(&mut self, now: SimTime, has_recovered: bool) -> Option<LivenessVerdict> {
+        self.backlog = self.backlog.max(self.world.find_longest_inbox());
+        if let Err(why) = self.cluster().inspect().can_complete {
+            let is_lasting = now.since(self.last_available) >= MAX_UNAVAILABLE;
+            return is_lasting.then_some(LivenessVerdict::Inconclusive(why));
+        }
+        self.last_available = now;
+
+        let cluster = self.cluster();
+        let state = cluster.inspect();
+        let observer = &self.observer;
+        let liveness = &observer.liveness;
+        let elapsed = now.since(observer.from);
+
+        if elapsed > liveness.bound()
+            && let verdict @ (LivenessVerdict::Stalled(_) | LivenessVerdict::Inconclusive(_)) =
+                liveness.check_liveness(now, &state)
+        {
+            return Some(verdict);
+        }
+
+        let is_pausing = |client| elapsed >= MAX_CLIENT_PAUSE && !liveness.is_waiting(client);
+        let is_done =
+            |client| observer.is_served[client] || is_pausing(client) || !(state.is_connected)(client);
+        if observer.has_served_reads_and_writes() && (0..observer.is_served.len()).all(is_done) {
+            return Some(LivenessVerdict::Live);
+        }
+
+        let excuse = state.inconclusive_reason.clone().or_else(|| liveness.explain_missing_bound());
+        if let Some(why) = excuse.filter(|_| elapsed >= MAX_INCONCLUSIVE) {
+            return Some(LivenessVerdict::Inconclusive(why));
+        }
+
+        // The wait for a write can begin as late as the first response, so it can end after twice the bound.
+        let is_over = elapsed > liveness.bound() * 2 + MAX_CLIENT_PAUSE;
+        let is_idle = now.since(observer.last_event) >= MAX_INCONCLUSIVE && !liveness.has_pending_operation();
+        if !is_over && !is_idle {
+            return None;
+        }
+
+        let is_served = has_recovered || observer.is_served.contains(&true);
+        let is_waiting = |client| liveness.is_waiting(client) && (state.is_connected)(client);
+        if is_served && !(0..observer.is_served.len()).any(is_waiting) {
+            return Some(LivenessVerdict::Live);
+        }
+        let why = "clients that can reach a quorum start too few operations after the last fault";
+        Some(LivenessVerdict::Inconclusive(why.to_owned()))
+    }
+
+    /// A violation in the run itself stays the first one, because only the run has a trace.
+    fn report_violations(&self, panic: Option<CaughtPanic>, outcome: &mut Outcome) -> LivenessVerdict {
+        let mut causes = Vec::new();
+        let checks =
+            check_invariants(self.scenario, &self.observer.monitor, panic, self.world.now(), &mut causes);
+
+        // Without its own kind, shrinking would move each violation into the extra time, where events cost nothing.
+        outcome.causes.extend(causes.iter().map(|cause| Cause::new(cause.check, "in-extra-time")));
+
+        let end = self.scenario.duration;
+        for mut check in checks.into_iter().filter(|check| check.verdict == Verdict::Invalid) {
+            let hint = format!("to trace it, set `liveness.after` to {end} and a longer `duration`");
+            let note = format!("\nthis happened in the extra time after the end of the run: {hint}");
+            check.detail = check.detail.map(|detail| detail + &note);
+            check.at = None;
+
+            outcome.checks.retain(|earlier| earlier.name != check.name);
+            outcome.checks.push(check);
+        }
+        LivenessVerdict::Inconclusive("a violation ended the extra time after the run".to_owned())
+    }
+
+    fn cluster(&self) -> Cluster<'_, P, C, M> {
+        let ExtraTime { scenario, quorum, backlog, .. } = *self;
+        Cluster { scenario, world: self.world, monitor: &self.observer.monitor, quorum, backlog }
+    }
+}
+
+fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
+    if watcher.on_check_step() {
+        return None;
+    }
+
+    let limit = watcher.describe_reached_limit().map_or(String::new(), |limit| format!(": {limit}"));
+    Some(format!("the extra time after the run was interrupted{limit}"))
+}
+
+/// Returns the invocations that have no completion, the oldest first.
+fn list_pending_operations(outcome: &Outcome) -> Vec<&Event> {
+    let events = &outcome.history.events;
+    // A completed operation has two events, and a pending operation has one.
+    let count = (2 * outcome.operations.total() as usize).saturating_sub(events.len());
+
+    let mut seen = BTreeSet::new();
+    let latest = events.iter().rev().filter(|event| seen.insert(event.process));
+    let mut pending: Vec<&Event> = latest.filter(|event| event.kind == Kind::Invoke).take(count).collect();
+    pending.reverse();
+    pending
+}
+
+/// Only an operation that starts in the extra time proves liveness. The response to an earlier operation may
+/// have been sent before the last fault.
+struct ExtraTimeObserver<M> {
+    monitor: M,
+    liveness: LivenessChecker,
+    from: SimTime,
+    is_served: Vec<bool>,
+    unserved_clients: usize,
+    reads: Demand,
+    writes: Demand,
+    /// Counts the operations of the run too, for `limits.operations`.
+    operations: u64,
+    /// The latest time at which an operation started or ended.
+    last_event: SimTime,
+}
+
+impl<M> ExtraTimeObserver<M> {
+    fn has_served_all(&self) -> bool {
+        self.unserved_clients == 0 && self.has_served_reads_and_writes()
+    }
+
+    fn has_served_reads_and_writes(&self) -> bool {
+        let demands = [self.reads, self.writes];
+        demands.contains(&Demand::Served) && !demands.contains(&Demand::Open)
+    }
+}
+
+/// A workload may have no reads, or no writes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Demand {
+    None,
+    Open,
+    Served,
+}
+
+impl Demand {
+    fn new(is_in_workload: bool) -> Self {
+        if is_in_workload { Demand::Open } else { Demand::None }
+    }
+}
+
+impl<P: Process, M: Monitor<P::Observation>> Observer<P> for ExtraTimeObserver<M> {
+    fn listens(&self) -> bool {
+        true
+    }
+
+    fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {
+        if let Happening::Crashed { node, .. } = happening {
+            self.monitor.on_crash(at, *node);
+        }
+    }
+
+    fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {
+        self.monitor.observe(at, node, observation);
+    }
+
+    fn on_operation(&mut self, event: Event) {
+        let client = self.liveness.find_client(&event);
+        let is_new = self.liveness.find_invocation_time(&event).is_some_and(|at| at >= self.from);
+        self.liveness.observe(&event);
+        self.last_event = self.last_event.max(event.time.unwrap_or_default());
+
+        let demand = if event.f.is_read() { &mut self.reads } else { &mut self.writes };
+        match event.kind {
+            Kind::Invoke => {
+                self.operations += 1;
+                *demand = Demand::Open.max(*demand);
+            }
+            Kind::Ok | Kind::Fail if is_new => {
+                *demand = Demand::Served;
+                self.unserved_clients -= usize::from(!self.is_served[client]);
+                self.is_served[client] = true;
+            }
+            _ => {}
+        }
+    }
+}
