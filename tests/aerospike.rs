@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use atropos::base::{Seed, SimDuration};
-use atropos::check::Verdict;
+use atropos::check::{Durability, ModelName, Specification, Verdict};
 use atropos::history::{Function, Kind, Value};
 use atropos::protocols::aerospike::{BUGS, PARTITIONS, measure_movement};
 use atropos::registry;
@@ -184,7 +184,13 @@ fn clock_skew_makes_the_older_write_win() {
             "extends = '{name}.toml'\ncontestant = [{{ name = 'ap' }}, {{ name = 'unused' }}]\n\
              aerospike = {{ mode = 'ap', conflict_resolution = 'last-update-time' }}"
         );
-        Totals::measure(&read_beside(&text), 0..2).lost
+        // The last reads miss a write only if an older write has won.
+        let count = |seed| {
+            let operations = run_valid(&read_beside(&text), seed).history.operations().unwrap();
+            let model = Specification::new(ModelName::CasRegister, Value::Nil);
+            Durability::of(&operations, &model).unwrap().lost.len()
+        };
+        count(0) + count(1)
     };
     let (exact, skewed) = (count_lost("split"), count_lost("skewed-split"));
     assert!(skewed > 10 * exact.max(1), "{exact} {skewed}");
@@ -411,10 +417,12 @@ fn restore_fills_an_empty_cluster() {
 }
 
 #[test]
-fn deletes_and_restores_can_be_measured() {
+fn restore_loses_the_deletes_that_it_undoes() {
     for contestant in shipped::contestants("aerospike/restore-running", &[]) {
         let totals = Totals::measure(&contestant.scenario, 0..1);
-        assert_eq!([totals.lost, totals.stale], [0, 0]);
+        let resurrected = counter(&run_valid(&contestant.scenario, 0), "records_resurrected");
+        // A resurrected record also loses the writes between the backup and its delete.
+        assert!((resurrected..3 * resurrected).contains(&totals.lost) && totals.stale == 0, "{totals:?}");
     }
 }
 

@@ -224,7 +224,10 @@ fn sweep_continues_after_a_panic() {
     );
     let (code, text) = execute_command_with_runner("panic1", &run_with_panic, &["run", "--seed", "9"]);
     assert_eq!(code, ExitCode::Violation);
-    assert!(text.contains("panic  invalid  after 0 events: a leader\nwithout a term (at src/cli/tests.rs:"));
+    let indent = " ".repeat("  panic  invalid  ".len());
+    let message =
+        format!("panic  invalid  after 0 events: a leader\n{indent}without a term (at src/cli/tests.rs:");
+    assert!(text.contains(&message), "{text}");
     assert!(text.contains("\nThe run ended in a panic after 0 events, digest "), "{text}");
     assert!(!text.contains("no time") && !text.contains("fault counters"), "{text}");
 }

@@ -3,8 +3,8 @@
 use std::fmt::Display;
 
 use super::figures::FigureField::{
-    Acknowledged, AffectedKeys, AffectedPercent, Count, DirtyReads, Keys, Longest, LongestPart, LongestStart,
-    Lost, LowerBound, MinDuration, Ongoing,
+    Acknowledged, AffectedKeys, AffectedPercent, Count, DirtyReads, Keys, Longest, LongestOngoing,
+    LongestPart, LongestStart, Lost, LowerBound, MinDuration, Ongoing,
 };
 use super::figures::FigureGroup::{self, Losses, Outages};
 use super::figures::{FigureUnit, NOT_REPORTED, RunFigures};
@@ -46,13 +46,16 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
         None => return NOT_REPORTED.to_owned(),
         Some(0) => {
             let min = SimDuration::from_ns(figures.get(Outages, MinDuration).unwrap_or(0));
-            return format!("none of {min} or more");
+            // Clients that wait for a read send no write, and vice versa.
+            let has_other_outage = figures.get(Outages, Longest).is_some_and(|longest| longest > 0);
+            let limit = if has_other_outage { " among those that clients sent" } else { "" };
+            return format!("none of {min} or more{limit}");
         }
         Some(count) => count,
     };
 
     let mut text = format!("{count}, the longest {}", describe_longest_outage(figures, group));
-    if figures.is_set(group, Ongoing) && !figures.is_set(group, LowerBound) {
+    if figures.is_set(group, Ongoing) && !figures.is_set(group, LongestOngoing) {
         text += "; another lasted to the end of the run";
     }
     if let [Some(percent), Some(affected), Some(keys)] =
@@ -67,14 +70,18 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
 /// Returns a text such as "at least 70s in shard 2, from 20s to the end of the run".
 pub(super) fn describe_longest_outage(figures: &RunFigures, group: FigureGroup) -> String {
     let read_duration = |field| SimDuration::from_ns(figures.get(group, field).unwrap_or(0));
-    let is_ongoing = figures.is_set(group, LowerBound);
+    let is_lower_bound = figures.is_set(group, LowerBound);
 
-    let duration = prefix_lower_bound(is_ongoing, read_duration(Longest));
+    let duration = prefix_lower_bound(is_lower_bound, read_duration(Longest));
     let place = match figures.get(group, LongestPart) {
         Some(part) => format!("{} {part}", figures.part_name.as_deref().unwrap_or("part")),
         None => "the whole cluster".to_owned(),
     };
-    let end = if is_ongoing { " to the end of the run" } else { "" };
+    let end = match (figures.is_set(group, LongestOngoing), is_lower_bound) {
+        (true, _) => " to the end of the run",
+        (false, true) => " until clients stopped asking",
+        (false, false) => "",
+    };
     format!("{duration} in {place}, from {}{end}", read_duration(LongestStart))
 }
 

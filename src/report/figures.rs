@@ -84,6 +84,7 @@ fields! {
     Longest = "longest_ms", "longest, ms", Duration;
     LongestPart = "longest_part", "part of the longest", Identifier;
     LongestStart = "longest_start_ms", "start of the longest, ms", Time;
+    LongestOngoing = "longest_ongoing", "the longest lasted to the end", Flag;
     Ongoing = "ongoing", "lasted to the end", Flag;
     MinDuration = "min_ms", "shortest outage that counts, ms", Duration;
     Since = "since_ms", "start of the cluster, ms", Duration;
@@ -103,8 +104,8 @@ macro_rules! figures {
 figures! {
     Losses: Acknowledged, Lost, DirtyReads, LowerBound;
     Outages: Longest, LowerBound, Ongoing, MinDuration, Since;
-    WriteOutages: Count, Longest, LowerBound, LongestPart, LongestStart, Ongoing, Keys, AffectedKeys, AffectedPercent;
-    ReadOutages: Count, Longest, LowerBound, LongestPart, LongestStart, Ongoing, Keys, AffectedKeys, AffectedPercent;
+    WriteOutages: Count, Longest, LowerBound, LongestPart, LongestStart, LongestOngoing, Ongoing, Keys, AffectedKeys, AffectedPercent;
+    ReadOutages: Count, Longest, LowerBound, LongestPart, LongestStart, LongestOngoing, Ongoing, Keys, AffectedKeys, AffectedPercent;
 }
 
 choices! {
@@ -282,7 +283,8 @@ fn read_outage_field(outages: &OutageSummary, field: FigureField) -> Option<u64>
     match field {
         FigureField::Count => Some(outages.count),
         FigureField::Longest => Some(longest.map_or(0, |longest| longest.duration.as_ns())),
-        FigureField::LowerBound => Some(u64::from(longest.is_some_and(|longest| longest.is_ongoing))),
+        FigureField::LowerBound => Some(u64::from(longest.is_some_and(|longest| longest.is_lower_bound))),
+        FigureField::LongestOngoing => Some(u64::from(longest.is_some_and(|longest| longest.is_ongoing))),
         FigureField::LongestPart => longest?.part.map(u64::from),
         FigureField::LongestStart => Some(longest?.start.as_ns()),
         FigureField::Ongoing => Some(u64::from(outages.is_ongoing)),
@@ -301,7 +303,7 @@ fn read_combined_outage_field(outages: &OutageAccount, field: FigureField) -> Op
         FigureField::Ongoing => Some(u64::from(both.any(|summary| summary.is_ongoing))),
         _ => {
             let worse =
-                both.max_by_key(|summary| summary.longest.map(|one| (one.duration, one.is_ongoing)))?;
+                both.max_by_key(|summary| summary.longest.map(|one| (one.duration, one.is_lower_bound)))?;
             read_outage_field(&worse, field)
         }
     }

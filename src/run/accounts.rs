@@ -34,7 +34,7 @@ pub(super) struct EndedRun<'a> {
 pub(super) struct Accounts {
     pub(super) losses: Option<LossAccount>,
     pub(super) outages: Option<OutageAccount>,
-    pub(super) write_outages: Vec<OutagePeriod>,
+    pub(super) outage_periods: Vec<OutagePeriod>,
     pub(super) shards: Vec<u32>,
 }
 
@@ -62,12 +62,12 @@ impl<P: Process> DataDescription<P> {
             first_fault: run.first_fault,
             run_end: run.ended,
         };
-        let (outages, write_outages) = meter.measure(run.history, run.operations).unzip();
+        let (outages, outage_periods) = meter.measure(run.history, run.operations).unzip();
 
         Accounts {
             losses: LossAccount::of_run(world, self.find_survivors.as_deref(), run.operations, run.model),
             outages,
-            write_outages: write_outages.unwrap_or_default(),
+            outage_periods: outage_periods.unwrap_or_default(),
             shards,
         }
     }

@@ -37,6 +37,8 @@ const MAX_UNAVAILABLE: SimDuration = SimDuration::from_secs(3);
 const MAX_CLIENT_PAUSE: SimDuration = SimDuration::from_secs(1);
 /// The extra time waits this long if no client has a pending operation, or if a stall would be no violation.
 const MAX_INCONCLUSIVE: SimDuration = SimDuration::from_secs(5);
+/// A cluster that serves some clients gets this many liveness bounds to serve the others.
+const BOUNDS_FOR_BACKLOG: u64 = 3;
 /// The extra time has at most `MIN_EVENTS` events, and `EVENTS_PER_EVENT` more for each event of the run.
 const MIN_EVENTS: u64 = 5_000_000;
 const EVENTS_PER_EVENT: u64 = 10;
@@ -54,6 +56,8 @@ pub(super) struct ExtraTime<'a, P: Process, C, M> {
     /// The latest time at which the cluster had its quorums.
     last_available: SimTime,
     last_write: String,
+    /// The first wait beyond the bound, while the cluster may still work off a backlog.
+    overdue: Option<LivenessVerdict>,
 }
 
 impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, C, M> {
@@ -94,6 +98,7 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             backlog: None,
             last_available: from,
             last_write: liveness.describe_last_write(outcome.ended),
+            overdue: None,
         }
     }
 
@@ -200,17 +205,35 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         let liveness = &observer.liveness;
         let elapsed = now.since(observer.from);
 
+        let is_pausing = |client| elapsed >= MAX_CLIENT_PAUSE && !liveness.is_waiting(client);
+        let is_done =
+            |client| observer.is_served[client] || is_pausing(client) || !(state.is_connected)(client);
+        let has_served_all =
+            observer.has_served_reads_and_writes() && (0..observer.is_served.len()).all(is_done);
+
         if elapsed > liveness.bound()
             && let verdict @ (LivenessVerdict::Stalled(_) | LivenessVerdict::Inconclusive(_)) =
                 liveness.check_liveness(now, &state)
         {
-            return Some(verdict);
+            // The retries of a whole run may still fill the log. The default bound does not include that work.
+            let may_have_backlog = matches!(verdict, LivenessVerdict::Stalled(_))
+                && self.scenario.liveness.within.is_none()
+                && observer.is_served.contains(&true)
+                && elapsed <= liveness.bound() * BOUNDS_FOR_BACKLOG;
+            drop(state);
+            let first = self.overdue.take().unwrap_or(verdict);
+            if !may_have_backlog {
+                return Some(first);
+            }
+
+            self.overdue = Some(first);
+            let why = || {
+                format!("the cluster needed {elapsed} after the run to work off the requests of its clients")
+            };
+            return has_served_all.then(|| LivenessVerdict::Inconclusive(why()));
         }
 
-        let is_pausing = |client| elapsed >= MAX_CLIENT_PAUSE && !liveness.is_waiting(client);
-        let is_done =
-            |client| observer.is_served[client] || is_pausing(client) || !(state.is_connected)(client);
-        if observer.has_served_reads_and_writes() && (0..observer.is_served.len()).all(is_done) {
+        if has_served_all {
             return Some(LivenessVerdict::Live);
         }
 

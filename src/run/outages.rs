@@ -58,7 +58,9 @@ pub struct OutagePeriod {
     pub part: Option<u32>,
     pub start: SimTime,
     pub duration: SimDuration,
-    /// If true, the outage lasted to the end of the run, so `duration` is a lower bound.
+    /// True if clients stopped asking before they got an answer, so that the real outage may have been longer.
+    pub is_lower_bound: bool,
+    /// True if the outage lasted to the end of the run. `duration` is then a lower bound.
     pub is_ongoing: bool,
 }
 
@@ -100,7 +102,7 @@ enum AttemptResult {
 type Period = (SimTime, SimTime);
 
 impl OutageMeter<'_> {
-    /// `operations` are in the order of their invocations. Also returns the counted outages of writes.
+    /// `operations` are in the order of their invocations. Also returns the counted outages.
     /// Returns `None` if clients recorded no operation, or no times.
     pub(super) fn measure(
         &self,
@@ -131,7 +133,7 @@ impl OutageMeter<'_> {
             (!attempts.is_empty()).then(|| self.summarize(attempts, since, &keys_of_part, all_keys))
         };
         let (writes, write_outages) = summarize(writes).unzip();
-        let reads = summarize(reads).map(|(summary, _)| summary);
+        let (reads, read_outages) = summarize(reads).unzip();
 
         let account = OutageAccount {
             part_name: self.part_name,
@@ -140,7 +142,7 @@ impl OutageMeter<'_> {
             reads,
             writes,
         };
-        Some((account, write_outages.unwrap_or_default()))
+        Some((account, [write_outages, read_outages].into_iter().flatten().flatten().collect()))
     }
 
     fn describe_attempt(
@@ -232,25 +234,23 @@ impl OutageMeter<'_> {
             let waited =
                 streak.iter().fold(SimDuration::ZERO, |sum, (_, (start, end))| sum + end.since(*start));
             let max_pause = waited.max(MIN_LONG_PAUSE);
-            let is_after_last_answer = streak[0].0 == answers.len();
+            let next_answer = answers.get(streak[0].0);
 
             for waits in streak.chunk_by(|(_, (_, end)), (_, (start, _))| start.since(*end) <= max_pause) {
                 let (_, (start, _)) = waits[0];
                 let (_, (_, end)) = waits[waits.len() - 1];
-                let is_ongoing = is_after_last_answer && self.reaches_end_of_run(waits);
-                outages.push(OutagePeriod { part, start, duration: end.since(start), is_ongoing });
+                let horizon = end + estimate_usual_pause(waits);
+                outages.push(OutagePeriod {
+                    part,
+                    start,
+                    duration: end.since(start),
+                    is_lower_bound: next_answer.is_none_or(|answer| *answer > horizon),
+                    is_ongoing: next_answer.is_none() && self.run_end <= horizon,
+                });
             }
         }
         outages.retain(|outage| outage.duration >= self.min_duration);
         outages
-    }
-
-    /// The final pause must resemble the earlier ones. After a longer pause, the shard may have recovered unseen.
-    fn reaches_end_of_run(&self, waits: &[(usize, Period)]) -> bool {
-        let pauses = waits.windows(2).map(|pair| pair[1].1.0.since(pair[0].1.1));
-        let longest_pause = pauses.max().unwrap_or_default();
-        let (_, (_, end)) = waits[waits.len() - 1];
-        self.run_end.since(end) <= MIN_LONG_PAUSE.max(longest_pause * 2)
     }
 
     /// Returns the disjoint periods in which a delayed operation waited.
@@ -279,6 +279,12 @@ impl OutagePeriod {
     fn as_period(&self) -> Period {
         (self.start, self.start + self.duration)
     }
+}
+
+/// After a pause that is much longer than those within the outage, the shard may have recovered unseen.
+fn estimate_usual_pause(waits: &[(usize, Period)]) -> SimDuration {
+    let pauses = waits.windows(2).map(|pair| pair[1].1.0.since(pair[0].1.1));
+    MIN_LONG_PAUSE.max(pauses.max().unwrap_or_default() * 2)
 }
 
 /// Returns sorted, disjoint periods that cover the same time.
@@ -381,7 +387,13 @@ mod tests {
         let duration = SimDuration::from_ms(18_500);
         assert_eq!(
             summary.longest,
-            Some(OutagePeriod { part: Some(0), start: at(1_000), duration, is_ongoing: true })
+            Some(OutagePeriod {
+                part: Some(0),
+                start: at(1_000),
+                duration,
+                is_lower_bound: true,
+                is_ongoing: true
+            })
         );
         assert_eq!((summary.count, summary.affected_keys, summary.keys), (1, 1, 10));
     }
@@ -397,6 +409,14 @@ mod tests {
     fn outage_ends_when_clients_stop_asking() {
         let writes = [(0, 0, 5, Kind::Ok), (0, 1_000, 20_000, Kind::Info)];
         assert_eq!([20_500, 25_000].map(|end| measure(&writes, end).is_ongoing), [true, false]);
+    }
+
+    #[test]
+    fn outage_is_a_lower_bound_unless_an_answer_ends_it() {
+        for (next, is_lower_bound) in [(2_500, false), (30_000, true)] {
+            let writes = [(0, 0, 5, Kind::Ok), (0, 1_000, 2_000, Kind::Info), (0, next, next + 5, Kind::Ok)];
+            assert_eq!(measure(&writes, 40_000).longest.unwrap().is_lower_bound, is_lower_bound);
+        }
     }
 
     #[test]

@@ -50,8 +50,8 @@ pub struct Outcome {
     pub losses: Option<LossAccount>,
     /// `None` if clients requested no operation.
     pub outages: Option<OutageAccount>,
-    /// The outages of writes that `outages` counts.
-    pub write_outages: Vec<OutagePeriod>,
+    /// The outages that `outages` counts: those of writes, and then those of reads.
+    pub outage_periods: Vec<OutagePeriod>,
     /// The shard of each operation of the history. The list is empty if the protocol has no shards.
     pub shards: Vec<u32>,
     /// The list is empty unless [`Scenario::records_states`] is true.

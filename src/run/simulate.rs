@@ -197,7 +197,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let first_fault = faults.recorded.first().map(|fault| fault.at);
         let run =
             EndedRun { scenario, history: &history, operations: &all, model: &model, first_fault, ended };
-        let Accounts { losses, outages, write_outages, shards } = data.take_accounts(&world, &run);
+        let Accounts { losses, outages, outage_periods, shards } = data.take_accounts(&world, &run);
         let case = expect_valid_history(model.case(&history, all));
 
         liveness.count_clock_steps_as_faults(world.find_end_of_clock_steps(), &history);
@@ -242,7 +242,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             measures,
             losses,
             outages,
-            write_outages,
+            outage_periods,
             shards,
             states: states.map(|states| states.reached).unwrap_or_default(),
             ..collect_figures(scenario, seed, &mut world, &monitor)

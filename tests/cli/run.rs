@@ -222,8 +222,12 @@ fn sweep_groups_identical_failures() {
     let failures = |text: &str| text.matches("atropos replay unmet.toml").count();
     let normal = sweep("").out;
     assert!(normal.starts_with("seed 0x0  valid, not as expected  atropos replay "), "{normal}");
-    let row: Vec<&str> =
-        normal.lines().find(|line| line.starts_with("  valid, not as")).unwrap().split_whitespace().collect();
+    let row: Vec<&str> = normal
+        .lines()
+        .find(|line| line.starts_with("  unexpected/valid"))
+        .unwrap()
+        .split_whitespace()
+        .collect();
     assert_eq!(row[row.len() - 2..], ["60", "0x0"], "{normal}");
     // The last line repeats the replay command.
     assert_eq!(failures(&normal), 2, "{normal}");

@@ -37,7 +37,7 @@ fn results_do_not_depend_on_threads_or_shards() {
     let one = folder.atropos("sweep broken.toml --seeds 5..=64 --threads 1 --regressions one").with(1);
     let expected = (stable_output(&one), results(&folder, "broken"));
     assert!(one.out.contains("\nbroken: raft, seeds 5..65\n"), "{}", one.out);
-    assert!(one.out.contains("\n  election-safety: term N has two leaders: nN and nN  "), "{}", one.out);
+    assert!(one.out.contains("\n  election-safety/two-leaders  "), "{}", one.out);
     // The replay command starts shortly before the violation.
     let replay = one.out.lines().last().unwrap();
     assert!(
@@ -236,7 +236,7 @@ fn sweep_stops_at_max_failures_or_time_limit() {
         let ended = folder
             .atropos(&format!("sweep broken.toml --seeds 0..1000000 --max-failures 2 --threads {threads}"));
         let ended = ended.with(1);
-        let row = ended.out.lines().find(|line| line.starts_with("  election-safety: ")).unwrap();
+        let row = ended.out.lines().find(|line| line.starts_with("  election-safety/")).unwrap();
         assert_eq!(row.split_whitespace().rev().nth(1), Some("2"), "{}", ended.out);
         assert!(ended.out.contains("; ended by --max-failures after "), "{}", ended.out);
         // The sweep stops directly after the last failure.

@@ -308,14 +308,13 @@ const LOSSES: &[Expectation] = &[
         "without a primary there are no wrong responses",
         &["in-sync-fenced", "in-sync-reads-primary"],
         &["last-disk-lost"],
-        &[All("linearizable"), Zero("runs_with_loss"), Zero("runs_dirty"), Zero("runs_stale")],
+        &[All("linearizable"), Zero("runs_stale")],
     ),
-    // If the last read of a key was stale and no later read gets a response, the write looks lost.
     expect(
-        "data is unavailable after the loss of the last in-sync replica",
-        &["in-sync-reads-in-sync"],
+        "the writes that only the last in-sync replica had are lost with its disk",
+        IN_SYNC,
         &["last-disk-lost"],
-        &[PerMille("runs_with_loss", 0, 300), Between("lost_max", 0, 5), Zero("runs_dirty")],
+        &[All("runs_with_loss"), Between("lost_max", 100, 250), All("runs_dirty")],
     ),
     // Reads from secondaries.
     expect(

@@ -46,13 +46,12 @@ fn runs(row: &Row, column: &str) -> String {
 }
 
 fn lost(row: &Row) -> String {
-    if row.number("runs_unread") == row.number("seeds") {
-        return "**permanently unavailable**".to_owned();
-    }
-    match row.number("runs_with_loss") {
+    let lost = match row.number("runs_with_loss") {
         0 => "nothing".to_owned(),
         _ => format!("**{}**, up to {}", runs(row, "runs_with_loss"), row.number("lost_max")),
-    }
+    };
+    let is_unavailable = row.number("runs_unread") == row.number("seeds");
+    if is_unavailable { format!("{lost}; **permanently unavailable**") } else { lost }
 }
 
 fn dirty(row: &Row) -> String {

@@ -339,3 +339,32 @@ fn own_protocol_gets_an_exact_count_or_a_lower_bound() {
     assert!(!bound.is_exact && (1..exact.lost).contains(&bound.lost), "{bound:?}");
     assert_eq!(silent.digest, reporting.digest);
 }
+
+/// In this seed, all clients wait for reads during the outage.
+#[test]
+fn shard_outage_counts_although_clients_send_no_write() {
+    let outcome = registry::run(&shipped::scenario("arangodb/leader-disk-lost", &[]), Seed(0), &mut ());
+    let counter = |name| outcome.protocol_counters.iter().find(|(known, _)| *known == name).unwrap().1;
+    let without_write =
+        outcome.measures.outage.clone().unwrap().found.unwrap().writes.unwrap().as_ns() / 1_000_000;
+    assert_eq!(counter("shard_outages"), 1);
+    assert!(counter("longest_shard_outage_ms").abs_diff(without_write) < 500, "{:?}", outcome.outages);
+}
+
+#[test]
+fn short_restart_is_an_outage_of_its_length() {
+    let (seconds, summary) = measure_write_outage(
+        "protocol = 'arangodb'\nduration = '40s'\nclients = { rate = 50, keys = 100 }\n\
+         faults = [{ kind = 'crash', target = 'role:dbservers', at = '25s', for = '5s' }]",
+    );
+    assert!((4.9..7.0).contains(&seconds) && !summary.longest.unwrap().is_lower_bound, "{summary:?}");
+}
+
+/// Clients stop writing when the only replica fails.
+#[test]
+fn outage_without_a_seen_end_is_a_lower_bound() {
+    let contestants = shipped::contestants("compare/arangodb-replication", &[]);
+    let outcome = registry::run(&contestants[2].scenario, Seed(1), &mut ());
+    let longest = outcome.outages.unwrap().writes.unwrap().longest.unwrap();
+    assert!(longest.is_lower_bound && !longest.is_ongoing, "{longest:?}");
+}

@@ -73,6 +73,6 @@ fn check_rejects_a_page_that_cannot_be_written() {
     }
     assert_eq!(folder.files(""), ["empty.jsonl", "h.jsonl"]);
     assert!(folder.read("h.jsonl").starts_with('{'));
-    folder.atropos("check h.jsonl --html").with(0);
+    folder.atropos("check h.jsonl --html").with(3);
     folder.atropos("check empty.jsonl --html").with(3);
 }

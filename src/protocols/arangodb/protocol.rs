@@ -195,14 +195,22 @@ fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn 
     outcome
 }
 
-/// Scripts read the lost writes and the outages of writes under these names.
+/// Scripts read the lost writes and the outages under these names. Reads count too, because clients that wait for
+/// a read send no write.
 fn list_counters_of_accounts(outcome: &Outcome) -> [(&'static str, u64); 3] {
     const LONG_OUTAGE: SimDuration = SimDuration::from_secs(2);
-    let long_outages = outcome.write_outages.iter().filter(|outage| outage.duration >= LONG_OUTAGE);
-    let longest = outcome.outages.and_then(|account| account.writes?.longest);
+    let mut long_outages: Vec<_> =
+        outcome.outage_periods.iter().filter(|one| one.duration >= LONG_OUTAGE).collect();
+    long_outages.sort_by_key(|outage| (outage.part, outage.start));
+    long_outages.dedup_by(|later, earlier| {
+        later.part == earlier.part && later.start < earlier.start + earlier.duration
+    });
+
+    let summaries = outcome.outages.iter().flat_map(|account| [account.reads, account.writes]).flatten();
+    let longest = summaries.filter_map(|summary| summary.longest).max_by_key(|outage| outage.duration);
     [
         ("acknowledged_writes_lost", outcome.losses.map_or(0, |losses| losses.lost)),
-        ("shard_outages", long_outages.count() as u64),
+        ("shard_outages", long_outages.len() as u64),
         ("longest_shard_outage_ms", longest.map_or(0, |outage| outage.duration.as_ns() / 1_000_000)),
     ]
 }
