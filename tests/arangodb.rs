@@ -564,3 +564,12 @@ fn delayed_plan_deletes_no_newer_copy() {
     let outcome = registry::run(&shipped::scenario("swarm/arangodb", &[]), Seed(0xf7624), &mut ());
     assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.checks);
 }
+
+/// An agent crashes before it reports that Current drops a follower, and restarts from a snapshot.
+#[test]
+fn monitor_learns_a_transaction_from_a_snapshot() {
+    let seed = "seed='0x9dd+0xa1e@2.305735375s+0xb01@3.209631221s'".to_owned();
+    let scenario = shipped::scenario("hunt/arangodb-agency", &[seed]);
+    let outcome = registry::run(&scenario, scenario.seed, &mut ());
+    assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.checks);
+}

@@ -79,6 +79,15 @@ impl FinishedRun {
         if may_continue() { Ok(()) } else { Err(Interrupted) }
     }
 
+    /// With `--quiet`, the verdict alone would hide the writes that a run has lost without a violation.
+    fn format_permitted_loss(&self) -> String {
+        let has_loss = self.outcome.losses.is_some_and(|losses| losses.lost > 0);
+        if !has_loss || self.outcome.violation().is_some() {
+            return String::new();
+        }
+        summary_line::summarize_run(&self.outcome, self.results.expected) + "\n"
+    }
+
     fn format_explanation(&self, results: Option<&Path>) -> String {
         let mut text = String::new();
         if !self.explanation.is_empty() {
@@ -146,7 +155,7 @@ impl FinishedRun {
         session: &mut CommandContext,
     ) -> io::Result<()> {
         let text = match has_panicked(&self.outcome) && self.outcome.ended == SimTime::ZERO {
-            _ if session.quiet => format_failed_checks(&self.outcome),
+            _ if session.quiet => format_failed_checks(&self.outcome) + &self.format_permitted_loss(),
             true => format_panic_summary(scenario, &self.outcome, &self.results),
             false => summary(scenario, &self.outcome, &self.operations, &self.results, session.verbose),
         };

@@ -8,23 +8,23 @@ use crate::process::{AbstractState, MAX_NAMED, Process, Quorum, count_hashed_byt
 
 impl<P: Process, C> World<P, C> {
     /// Checks that available, connected nodes form the necessary quorums. If the protocol declares no
-    /// quorums, `quorum` nodes must be connected. The error lists quorums with too few available nodes.
+    /// quorums, `quorum` nodes must be connected. The error names a quorum with too few available nodes.
     pub fn check_availability_of_quorums(&self, quorum: usize) -> Result<(), String> {
         let available = self.list_available_nodes();
         let needed = self.list_required_quorums(&available, quorum);
-        let missing = needed.iter().filter(|quorum| !quorum.is_met(&available));
-        let missing: Vec<String> = missing.map(|quorum| self.describe_missing_quorum(quorum)).collect();
-        if !missing.is_empty() {
-            return Err(format!("operations need {}", missing.join("; and ")));
+        if let Some(missing) = needed.iter().find(|quorum| !quorum.is_met(&available)) {
+            return Err(format!("operations need {}", self.describe_missing_quorum(missing)));
         }
         if self.core.network.partitions.is_empty() || self.has_connected_quorums(&available, quorum) {
             return Ok(());
         }
-        let missing: Vec<String> = needed.iter().map(|quorum| self.describe_missing_quorum(quorum)).collect();
+        let mut missing: Vec<String> =
+            needed.iter().map(|quorum| self.describe_missing_quorum(quorum)).collect();
+        missing.dedup();
         let largest = self.find_largest_connected_group(&available);
         let connected = match &largest[..] {
             [] | [_] => "no two of them can communicate".to_owned(),
-            _ => format!("only {} can all communicate", format_node_list(&largest)),
+            _ => format!("the largest connected group is {}", format_node_list(&largest)),
         };
         Err(format!("operations need {}; there is a partition, and {connected}", missing.join(" and ")))
     }

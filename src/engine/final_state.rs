@@ -1,5 +1,6 @@
 //! Shows what the nodes hold at the end of a run, without changing the run.
 
+use super::event::{Event, FaultEvent};
 use super::world::{World, select_config};
 use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket, mix_bits};
 use crate::process::{Boot, BootKind, FinalState, Process, ProcessHost, RequestId, SendTiming};
@@ -16,11 +17,25 @@ impl<P: Process, C> World<P, C> {
         for (node, process) in (0..).map(NodeId).zip(&self.processes) {
             match process {
                 Some(process) if process.takes_part() => running.push(process),
-                _ => restarted.push(self.restart_in_isolation(node)),
+                _ => restarted.push((node, self.restart_in_isolation(node))),
             }
         }
 
-        inspect(&FinalState { running, stopped: restarted.iter().collect(), keys })
+        let stopped = restarted.iter().map(|(_, process)| process).collect();
+        let returning = restarted.iter().filter(|(node, _)| self.is_restart_scheduled(*node));
+        inspect(&FinalState {
+            running,
+            stopped,
+            returning: returning.map(|(_, process)| process).collect(),
+            keys,
+        })
+    }
+
+    fn is_restart_scheduled(&self, node: NodeId) -> bool {
+        let current = (node, self.core.nodes[node.index()].incarnation);
+        self.core.events.iter().any(|event| {
+            matches!(*event, Event::Fault(FaultEvent::Restart { node, incarnation }) if (node, incarnation) == current)
+        })
     }
 
     fn restart_in_isolation(&self, node: NodeId) -> P {

@@ -86,6 +86,8 @@ pub struct FinalState<'a, P> {
     pub running: Vec<&'a P>,
     /// The crashed and fail-stopped nodes, each as it would be right after a restart from its disk.
     pub stopped: Vec<&'a P>,
+    /// The stopped nodes that would restart if the run went on, because their crash has an end.
+    pub returning: Vec<&'a P>,
     /// The keys that clients tried to write, in ascending order.
     pub keys: &'a [u32],
 }

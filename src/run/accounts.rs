@@ -61,6 +61,7 @@ impl<P: Process> DataDescription<P> {
             min_duration: slow_write.max(MIN_OUTAGE).min(scenario.clients.timeout),
             first_fault: run.first_fault,
             run_end: run.ended,
+            has_stopped_clients: scenario.end_of_workload() < run.ended,
         };
         let (outages, outage_periods) = meter.measure(run.history, run.operations).unzip();
 

@@ -50,6 +50,7 @@ impl HistoryChecker<'_> {
         for promise in promises.iter().filter(|promise| **promise != linearizable) {
             let found = match (promise, specification) {
                 (ConsistencyPromise::Convergence, _) => (convergence.clone(), Some("replicas-differ")),
+                (ConsistencyPromise::Durability, Ok(model)) => check_durability(case, model, self.losses),
                 _ if !case.has_constraints => unknown("no completed operation constrains the order"),
                 (ConsistencyPromise::Level(Level::Sequential), _) => {
                     summarize_consistency_level_check(search_for_sequential_order(case, self.watcher), case)
@@ -60,7 +61,6 @@ impl HistoryChecker<'_> {
                     summarize_consistency_level_check(weaker.check_level(*level), case)
                 }
                 (ConsistencyPromise::LinearizableWrites, Ok(model)) => self.check_linearizable_writes(model),
-                (ConsistencyPromise::Durability, Ok(model)) => check_durability(case, model, self.losses),
             };
             results.push((promise.find_check_name(), found));
         }
@@ -123,7 +123,7 @@ fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) ->
     )
 }
 
-/// The surviving state can convict a run, but cannot acquit it: the check does not trust the protocol.
+/// The surviving state decides what the history leaves open. It cannot refute a loss that the history proves.
 fn check_durability(
     case: &CheckInput,
     model: &Specification,
@@ -138,6 +138,10 @@ fn check_durability(
     let exact = losses.filter(|losses| losses.is_exact);
     let has_lost_writes = exact.is_some_and(|losses| losses.lost > 0);
     if found.verdict != Verdict::Invalid && !has_lost_writes {
+        // The history cannot tell a stale last read from a loss, but the surviving state can.
+        if exact.is_some() && found.reads > 0 {
+            return ((Verdict::Valid, None, None), None);
+        }
         return ((found.verdict, found.note, event), None);
     }
 

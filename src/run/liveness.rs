@@ -344,6 +344,7 @@ impl LivenessChecker {
         let clients = (0..self.clients.len()).filter(|client| connected[*client]).map(LivenessScope::Client);
         let waiters = groups.map(LivenessScope::All).into_iter().chain(clients);
         let mut paused = None;
+        let mut unfinished = None;
         for waiter in waiters.filter(|waiter| is_checked(*waiter)) {
             let mut waiting = match waiter {
                 LivenessScope::Client(client) => self.clients[client].clone(),
@@ -356,15 +357,23 @@ impl LivenessChecker {
             if let Some(stall) = wait.create_stall(waiter, operation, from) {
                 return Ok(Some(stall));
             }
+            let open_for = end.since(wait.since.max(from));
             if let LivenessScope::Client(client) = waiter
-                && end.since(wait.since.max(from)) > self.bound
+                && open_for > self.bound
             {
                 paused.get_or_insert((client, wait.waited));
+            }
+            if open_for * 2 > self.bound {
+                unfinished.get_or_insert(open_for);
             }
         }
 
         // If clients pause between operations, a missing response is not always a violation.
-        let Some((client, waited)) = paused else { return Ok(None) };
+        let Some((client, waited)) = paused else {
+            // A stall that has not yet exceeded the bound proves neither liveness nor its violation.
+            return unfinished
+                .map_or(Ok(None), |open_for| Err(format!("a wait of {open_for} was still open at the end")));
+        };
         let story = format!("an operation was pending for only {waited} of the necessary {}", self.bound);
         Err(format!("client {client} got no response, but {story}"))
     }
@@ -704,15 +713,16 @@ mod tests {
         );
         assert_eq!(find_liveness_verdict(&[(1, 0, Invoke), (16, 0, Ok)], 20), invalid(15));
         assert_eq!(find_liveness_verdict(&[(1, 0, Invoke)], 20), invalid(15));
-        assert_eq!(find_liveness_verdict(&[(17, 1, Invoke)], 22), valid);
+        assert_eq!(find_liveness_verdict(&[(17, 1, Invoke)], 19), valid);
+        assert_eq!(find_liveness_verdict(&[(17, 1, Invoke)], 22), None, "the wait may yet exceed the bound");
         assert_eq!(find_liveness_verdict(&[(17, 1, Invoke)], 23), invalid(22));
         // An operation that timed out has no response. A failed operation has a response.
         let gives_up = [(11, 0, Invoke), (13, 0, Info), (13, 2, Invoke), (15, 2, Info), (15, 4, Invoke)];
         assert_eq!(find_liveness_verdict(&gives_up, 17), invalid(16));
-        assert_eq!(find_liveness_verdict(&[(11, 0, Invoke), (13, 0, Fail), (14, 0, Invoke)], 19), valid);
+        assert_eq!(find_liveness_verdict(&[(11, 0, Invoke), (13, 0, Fail), (14, 0, Invoke)], 16), valid);
         // Each response restarts the time limit for the other pending operations.
         let several = [(11, 0, Invoke), (12, 2, Invoke), (13, 4, Invoke), (15, 2, Ok)];
-        assert_eq!(find_liveness_verdict(&several, 20), valid);
+        assert_eq!(find_liveness_verdict(&several, 17), valid);
         assert_eq!(find_liveness_verdict(&several, 21), invalid(20));
         assert_eq!(
             find_liveness_verdict(&[&several[..], &[(19, 0, Info), (19, 4, Fail)]].concat(), 40),

@@ -13,7 +13,7 @@
 //! 2. Each answer ends an outage.
 //! 3. Between two answers, the waits form one outage, together with the pauses between the waits. A long pause
 //!    is time in which no client asked, and ends the outage. A pause is long if it exceeds both one second and
-//!    the time that clients waited between the two answers.
+//!    the time that clients waited between the two answers, and some other operation got an answer in it.
 //! 4. An outage shorter than [`OutageAccount::min_duration`] does not count.
 
 use std::collections::BTreeSet;
@@ -77,6 +77,17 @@ pub(super) struct OutageMeter<'a> {
     pub(super) min_duration: SimDuration,
     pub(super) first_fault: Option<SimTime>,
     pub(super) run_end: SimTime,
+    /// True if clients stop their workload before the run ends.
+    pub(super) has_stopped_clients: bool,
+}
+
+/// What all clients saw, of all shards and of both reads and writes.
+struct ClusterView {
+    since: SimTime,
+    /// Sorted.
+    answers: Vec<SimTime>,
+    /// The disjoint periods in which a delayed operation was pending.
+    delays: Vec<Period>,
 }
 
 /// An operation of a client.
@@ -125,15 +136,16 @@ impl OutageMeter<'_> {
         }
         attempts.first()?;
 
-        let first_answer = attempts.iter().filter_map(Attempt::find_time_of_answer).min();
-        let since = first_answer.map_or(SimTime::ZERO, |at| at.min(self.first_fault.unwrap_or(at)));
-        let (reads, writes): (Vec<Attempt>, Vec<Attempt>) = attempts.iter().partition(|one| one.is_read);
-        let summarize = |attempts: Vec<Attempt>| {
+        let cluster = self.view_cluster(&attempts);
+        let since = cluster.since;
+        let summarize = |of_reads: bool| {
+            let (own, others): (Vec<Attempt>, Vec<Attempt>) =
+                attempts.iter().partition(|one| one.is_read == of_reads);
             let all_keys = seen_keys.len() as u64;
-            (!attempts.is_empty()).then(|| self.summarize(attempts, since, &keys_of_part, all_keys))
+            (!own.is_empty()).then(|| self.summarize([own, others], &cluster, &keys_of_part, all_keys))
         };
-        let (writes, write_outages) = summarize(writes).unzip();
-        let (reads, read_outages) = summarize(reads).unzip();
+        let (writes, write_outages) = summarize(false).unzip();
+        let (reads, read_outages) = summarize(true).unzip();
 
         let account = OutageAccount {
             part_name: self.part_name,
@@ -166,20 +178,36 @@ impl OutageMeter<'_> {
         Some(Attempt { part, is_read: operation.f.is_read(), invoked, ended, result })
     }
 
+    fn view_cluster(&self, attempts: &[Attempt]) -> ClusterView {
+        let answers = list_answers(attempts);
+        let since = answers.first().map_or(SimTime::ZERO, |at| self.first_fault.unwrap_or(*at).min(*at));
+        let delayed = attempts.iter().filter(|attempt| self.is_delayed(attempt));
+        ClusterView {
+            since,
+            answers,
+            delays: merge_periods(delayed.map(|one| (one.invoked, one.ended)).collect()),
+        }
+    }
+
+    /// If `attempts` are the reads, `others` are the writes, and vice versa.
     fn summarize(
         &self,
-        mut attempts: Vec<Attempt>,
-        since: SimTime,
+        [mut attempts, mut others]: [Vec<Attempt>; 2],
+        cluster: &ClusterView,
         keys_of_part: &HashTable<u32, u64>,
         all_keys: u64,
     ) -> (OutageSummary, Vec<OutagePeriod>) {
-        let of_cluster = self.find_outages(&attempts, since, None);
+        let of_cluster = self.find_outages([&attempts, &others], cluster, None);
         let mut of_parts = Vec::new();
-        if self.part_name.is_some() {
+        if self.part_name.is_some() && !cluster.delays.is_empty() {
             // The sort is stable, so the attempts of each part stay in the order of their invocations.
             attempts.sort_by_key(|attempt| attempt.part);
+            others.sort_by_key(|attempt| attempt.part);
             for own in attempts.chunk_by(|one, other| one.part == other.part) {
-                of_parts.extend(self.find_outages(own, since, Some(own[0].part)));
+                let part = own[0].part;
+                let range = others.partition_point(|one| one.part < part)
+                    ..others.partition_point(|one| one.part <= part);
+                of_parts.extend(self.find_outages([own, &others[range]], cluster, Some(part)));
             }
         }
 
@@ -219,38 +247,74 @@ impl OutageMeter<'_> {
     }
 
     /// `attempts` are in the order of their invocations.
-    fn find_outages(&self, attempts: &[Attempt], since: SimTime, part: Option<u32>) -> Vec<OutagePeriod> {
-        let waits = self.find_waits(attempts, since);
+    fn find_outages(
+        &self,
+        [attempts, others]: [&[Attempt]; 2],
+        cluster: &ClusterView,
+        part: Option<u32>,
+    ) -> Vec<OutagePeriod> {
+        let waits = self.find_waits(attempts, cluster.since);
         if waits.is_empty() {
             return Vec::new();
         }
 
-        let mut answers: Vec<SimTime> = attempts.iter().filter_map(Attempt::find_time_of_answer).collect();
-        answers.sort_unstable();
+        let answers = list_answers(attempts);
         let pieces = split_at_answers(&waits, &answers);
 
         let mut outages = Vec::new();
         for streak in pieces.chunk_by(|one, other| one.0 == other.0) {
-            let waited =
-                streak.iter().fold(SimDuration::ZERO, |sum, (_, (start, end))| sum + end.since(*start));
-            let max_pause = waited.max(MIN_LONG_PAUSE);
             let next_answer = answers.get(streak[0].0);
+            let streak: Vec<Period> = streak.iter().map(|(_, wait)| *wait).collect();
+            let waited = streak.iter().fold(SimDuration::ZERO, |sum, (start, end)| sum + end.since(*start));
+            let is_short_pause = |(_, from): &Period, (to, _): &Period| {
+                to.since(*from) <= waited.max(MIN_LONG_PAUSE) || !has_answer(&cluster.answers, (*from, *to))
+            };
 
-            for waits in streak.chunk_by(|(_, (_, end)), (_, (start, _))| start.since(*end) <= max_pause) {
-                let (_, (start, _)) = waits[0];
-                let (_, (_, end)) = waits[waits.len() - 1];
+            for waits in streak.chunk_by(is_short_pause) {
+                let (start, _) = waits[0];
+                let (_, end) = waits[waits.len() - 1];
                 let horizon = end + estimate_usual_pause(waits);
+                let is_ongoing =
+                    next_answer.is_none() && self.reaches_end_of_run((start, end), horizon, others, cluster);
                 outages.push(OutagePeriod {
                     part,
                     start,
                     duration: end.since(start),
                     is_lower_bound: next_answer.is_none_or(|answer| *answer > horizon),
-                    is_ongoing: next_answer.is_none() && self.run_end <= horizon,
+                    is_ongoing,
                 });
             }
         }
         outages.retain(|outage| outage.duration >= self.min_duration);
         outages
+    }
+
+    /// No answer has followed the outage, but clients may not have asked its shard again. They would usually have
+    /// done so by the time `horizon`.
+    fn reaches_end_of_run(
+        &self,
+        (start, end): Period,
+        horizon: SimTime,
+        others: &[Attempt],
+        cluster: &ClusterView,
+    ) -> bool {
+        if !self.has_stopped_clients && !has_answer(&cluster.answers, (end, SimTime::MAX)) {
+            return true;
+        }
+        if self.run_end > horizon {
+            return false;
+        }
+
+        // If reads and writes failed together, they also recover together.
+        let other_answers = list_answers(others);
+        let has_recovered =
+            !has_answer(&other_answers, (start, end)) && has_answer(&other_answers, (end, SimTime::MAX));
+
+        // Of many rarely asked shards, some are never asked again. So delays must go on somewhere in the cluster.
+        let first = cluster.delays.partition_point(|delay| delay.1 < start);
+        let during_outage = &cluster.delays[first..cluster.delays.partition_point(|delay| delay.0 <= end)];
+        let last_delay = cluster.delays.last().map_or(end, |delay| delay.1);
+        !has_recovered && self.run_end <= last_delay + estimate_usual_pause(during_outage)
     }
 
     /// Returns the disjoint periods in which a delayed operation waited.
@@ -282,9 +346,20 @@ impl OutagePeriod {
 }
 
 /// After a pause that is much longer than those within the outage, the shard may have recovered unseen.
-fn estimate_usual_pause(waits: &[(usize, Period)]) -> SimDuration {
-    let pauses = waits.windows(2).map(|pair| pair[1].1.0.since(pair[0].1.1));
+fn estimate_usual_pause(waits: &[Period]) -> SimDuration {
+    let pauses = waits.windows(2).map(|pair| pair[1].0.since(pair[0].1));
     MIN_LONG_PAUSE.max(pauses.max().unwrap_or_default() * 2)
+}
+
+fn list_answers(attempts: &[Attempt]) -> Vec<SimTime> {
+    let mut answers: Vec<SimTime> = attempts.iter().filter_map(Attempt::find_time_of_answer).collect();
+    answers.sort_unstable();
+    answers
+}
+
+/// Returns true if one of the sorted `answers` came after the start of the period, and no later than its end.
+fn has_answer(answers: &[SimTime], (start, end): Period) -> bool {
+    answers.get(answers.partition_point(|answer| *answer <= start)).is_some_and(|answer| *answer <= end)
 }
 
 /// Returns sorted, disjoint periods that cover the same time.
@@ -356,6 +431,7 @@ mod tests {
             min_duration: SimDuration::from_ms(100),
             first_fault: None,
             run_end: at(end),
+            has_stopped_clients: true,
         };
         meter.measure(&history, &operations).unwrap().0.writes.unwrap()
     }
@@ -369,8 +445,12 @@ mod tests {
         let one_crash = [(0, 0, 5, Kind::Ok), (0, 1_000, 2_000, Kind::Info), (0, 55_000, 55_005, Kind::Ok)];
         assert_eq!(longest_ms(measure(&one_crash, 60_000)), Some(1_000));
 
-        let two_crashes =
-            [(0, 0, 5, Kind::Ok), (0, 1_000, 2_000, Kind::Info), (0, 9_000, 10_000, Kind::Info)];
+        let two_crashes = [
+            (0, 0, 5, Kind::Ok),
+            (0, 1_000, 2_000, Kind::Info),
+            (1, 5_000, 5_005, Kind::Ok),
+            (0, 9_000, 10_000, Kind::Info),
+        ];
         let summary = measure(&two_crashes, 60_000);
         assert_eq!((longest_ms(summary), summary.count, summary.is_ongoing), (Some(1_000), 2, false));
     }

@@ -25,7 +25,8 @@ settings! {
         /// Consistency levels that the client history must satisfy. Each level has its own check. The default
         /// level is the one that the protocol guarantees with its settings. If reads may be stale, the
         /// default level is usually `linearizable-writes` instead of `linearizable`. With `[[node_settings]]`,
-        /// the default level is the one that all nodes guarantee.
+        /// the default level is the one that all nodes guarantee. Primary/secondary replication keeps its default
+        /// level with settings that can lose writes, so that a client that sees a loss makes the run invalid.
         pub levels: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::Level);
         /// If true, the run checks operations as they complete, and ends at the first violation. Failing runs
         /// then end sooner with the same verdict, but the check takes longer. By default, the history is

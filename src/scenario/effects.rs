@@ -73,6 +73,13 @@ impl<'a> Effects<'a> {
         }
     }
 
+    /// `settings` have an effect only if clients read.
+    pub fn require_reads(&mut self, settings: impl IntoIterator<Item = impl Into<&'static str>>) {
+        let Scenario { clients, swarm, .. } = self.scenario();
+        let may_read = clients.mix.reads > 0 || clients.readers > 0 || clients.reads_back || swarm.is_some();
+        self.require(may_read, "clients send no reads", settings);
+    }
+
     /// `settings` have an effect only with one of the faults `kinds`.
     pub fn require_fault(
         &mut self,

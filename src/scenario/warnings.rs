@@ -12,8 +12,8 @@ use super::effects::EffectScope;
 use super::section_effects::declare_effects_of_sections;
 use super::sources::ScenarioFiles;
 use super::{Diagnostic, Diagnostics, LocatedError, NodeSettings, Scenario, ValidationContext, sections};
-use crate::base::NodeId;
 use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
+use crate::base::{NodeId, SimTime};
 use crate::network::{LINK_SECTION, LinkOverride};
 
 #[derive(Default)]
@@ -76,6 +76,7 @@ impl<'p> Decoder<'p> {
 
         self.warn_about_node_settings(scenario, &mut warnings);
         self.warn_about_links(scenario, &mut warnings);
+        self.warn_about_late_faults(scenario, &mut warnings);
         self.warn_about_swarm_faults(scenario, &mut warnings);
 
         warnings.by_offset.retain(|offset, _| !self.is_in_preset(*offset));
@@ -216,6 +217,19 @@ impl<'p> Decoder<'p> {
                     let subject = format!("`{}.{key}`", LINK_SECTION.name);
                     warnings.add(span, &subject, "a later table sets it for all these links");
                 }
+            }
+        }
+    }
+
+    fn warn_about_late_faults(&self, scenario: &Scenario, warnings: &mut Warnings) {
+        let Some(healing) = scenario.liveness.healing else { return };
+        let tables = self.root.get("faults").and_then(|faults| faults.get_ref().as_array());
+
+        for (fault, table) in scenario.faults.iter().zip(tables.into_iter().flatten()) {
+            if fault.when.first.is_some_and(|first| first > healing.at) {
+                let reason =
+                    format!("all faults end at {} (`liveness.after`)", healing.at.since(SimTime::ZERO));
+                warnings.add(table.span(), "this fault", &reason);
             }
         }
     }

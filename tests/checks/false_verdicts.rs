@@ -79,3 +79,11 @@ fn convergence_compares_learners_but_no_spare_nodes() {
     let learner = "faults = [{ kind = 'admin', command = 'add-learner 3', target = 'leader', at = '1s' }]";
     assert_eq!(judge(learner), Verdict::Invalid);
 }
+
+/// The leader can send but not receive, so it neither commits nor loses its role.
+#[test]
+fn stall_is_found_if_the_run_ends_exactly_at_the_bound() {
+    let fault = "{ kind = 'partition', one_way_from = 'all', one_way_to = 'leader', at = '3s' }";
+    let outcome = crate::liveness_check::run(&format!("nodes = 3\nduration = '8s'\nfaults = [{fault}]"), 0);
+    assert_eq!(outcome.violation().map(|check| check.name), Some("liveness"));
+}

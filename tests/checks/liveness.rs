@@ -173,7 +173,8 @@ fn liveness_is_not_checked_without_a_quorum() {
     for (shape, connected) in shapes {
         let outcome = cut(shape);
         let why = why_not(&outcome);
-        let expected = format!("{members}; there is a partition, and only {connected} can all communicate");
+        let expected =
+            format!("{members}; there is a partition, and the largest connected group is {connected}");
         assert!(why.starts_with(&expected), "{shape}: {why}");
     }
     assert_eq!(judged(&cut("groups = [[0, 1], [2, 3, 4]]")), (Verdict::Valid, ""));

@@ -195,3 +195,16 @@ fn default_level_is_guaranteed_by_every_node() {
     let one_stale_node = "protocol='raft'\nduration='1s'\nnode_settings=[{nodes=[1],set={reads='stale'}}]";
     assert_eq!(list_checks(one_stale_node), ["linearizable-writes"]);
 }
+
+#[test]
+fn late_faults_and_bugs_without_reads_get_a_warning() {
+    let text = "protocol='raft'\nduration='9s'\nliveness.after='1s'\nclients.reads=0\nbugs=['raft/reads-before-noop']\n\
+                faults=[{kind='crash',target=0,at='500ms'},\n{kind='crash',target=1,at='2s'}]";
+    assert_eq!(
+        warn_about(text),
+        [
+            "a.toml:5:7: `raft/reads-before-noop` has no effect: clients send no reads",
+            "a.toml:7:1: this fault has no effect: all faults end at 1s (`liveness.after`)",
+        ]
+    );
+}

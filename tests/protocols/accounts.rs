@@ -95,7 +95,7 @@ fn run(text: &str) -> Outcome {
     registry::run(&scenario, scenario.seed, &mut ())
 }
 
-fn compare_outages_with_oracle(outcome: &Outcome) {
+fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
     let mut table = Vec::new();
     let operations = outcome.history.operations().unwrap();
     write_operations_with_shards(&outcome.history, &operations, &outcome.shards, &mut table).unwrap();
@@ -105,6 +105,7 @@ fn compare_outages_with_oracle(outcome: &Outcome) {
         min_duration: account.min_duration.as_ns(),
         since: account.since.as_ns(),
         run_end: outcome.ended.as_ns(),
+        has_stopped_clients: scenario.end_of_workload() < outcome.ended,
     };
     for (summary, of_reads) in [(account.reads, true), (account.writes, false)] {
         let Some(OutageSummary { count, longest, is_ongoing, keys, affected_keys }) = summary else {
@@ -129,7 +130,7 @@ fn compare_with_oracles(seeds: Range<u64>) {
             let losses = outcome.losses.filter(|losses| losses.is_exact).unwrap();
             let expected = loss_oracle::count_losses(&outcome.history, &oracle(&trace, &outcome.history));
             assert_eq!([losses.lost, losses.dirty_reads], expected, "{cluster}, seed {seed}");
-            compare_outages_with_oracle(&outcome);
+            compare_outages_with_oracle(&scenario, &outcome);
 
             lost += losses.lost;
             outages += outcome.outages.unwrap().writes.unwrap().count;
@@ -156,7 +157,7 @@ fn check_lossless_protocols(seeds: Range<u64>) {
             let acknowledged = outcome.losses.unwrap().acknowledged;
             let expected = LossAccount { acknowledged, lost: 0, dirty_reads: 0, is_exact: true };
             assert_eq!(outcome.losses, Some(expected), "{name}, seed {seed}");
-            compare_outages_with_oracle(&outcome);
+            compare_outages_with_oracle(&scenario, &outcome);
             total += acknowledged;
         }
         println!("{name}: {} seeds, 0 of {total} writes lost", seeds.end);
@@ -367,4 +368,51 @@ fn outage_without_a_seen_end_is_a_lower_bound() {
     let outcome = registry::run(&contestants[2].scenario, Seed(1), &mut ());
     let longest = outcome.outages.unwrap().writes.unwrap().longest.unwrap();
     assert!(longest.is_lower_bound && !longest.is_ongoing, "{longest:?}");
+}
+
+#[test]
+fn recovered_partitions_have_no_outage_to_the_end() {
+    let account = run("
+        protocol = 'aerospike'
+        nodes = 4
+        duration = '30s'
+        aerospike.replication_factor = 1
+        clients = { keys = 2000, rate = 200 }
+        faults = [{ kind = 'crash', target = 1, at = '4s', for = '20s' }]")
+    .outages
+    .unwrap();
+    assert!([account.reads, account.writes].iter().flatten().all(|one| one.count > 0 && !one.is_ongoing));
+}
+
+#[test]
+fn dead_cluster_is_one_outage_even_if_clients_rarely_ask() {
+    let (seconds, summary) = measure_write_outage(
+        "protocol = 'raft'\nnodes = 3\nduration = '40s'\nclients = { count = 1, think = '3s', timeout = '500ms' }\n\
+         faults = [{ kind = 'crash', target = 'all', at = '4s' }]",
+    );
+    assert!(seconds > 15.0 && summary.count == 1 && summary.is_ongoing, "{summary:?}");
+}
+
+#[test]
+fn ap_loses_the_data_of_a_crashed_node_only_if_it_never_returns() {
+    for (end, is_lost) in [(", for = '200ms'", false), ("", true)] {
+        let outcome = run(&format!(
+            "protocol = 'aerospike'\nnodes = 3\nduration = '4s'\naerospike = {{ mode = 'ap', replication_factor = 1 }}\n\
+             faults = [{{ kind = 'crash', target = [0, 1], at = '3900ms'{end} }}]"
+        ));
+        assert_eq!(outcome.losses.unwrap().lost > 0, is_lost, "{:?}", outcome.losses);
+    }
+}
+
+#[test]
+fn level_durability_sees_a_loss_without_any_read() {
+    let outcome = run("
+        protocol = 'primary-secondary'
+        nodes = 6
+        duration = '10s'
+        primary-secondary = { form = 'asynchronous', grace = '2s', first_grace = '2s', ok_threshold = '1500ms' }
+        clients = { reads = 0, cas = 0, think = '50ms' }
+        check.levels = ['durability']
+        faults = [{ kind = 'partition', isolate = 'leader', at = '3s', for = '5s' }]");
+    assert_eq!(outcome.cause().map(|cause| (cause.check, cause.kind)), Some(("durability", "lost-write")));
 }

@@ -7,6 +7,7 @@ pub(crate) struct Limits {
     pub(crate) min_duration: u64,
     pub(crate) since: u64,
     pub(crate) run_end: u64,
+    pub(crate) has_stopped_clients: bool,
 }
 
 #[derive(PartialEq, Debug)]
@@ -39,12 +40,12 @@ pub(crate) fn summarize(table: &[u8], limits: &Limits, of_reads: bool) -> Summar
     let rows: Vec<&Row> = all.iter().filter(|row| row.is_read == of_reads).collect();
     let shards: BTreeSet<&str> = all.iter().map(|row| &*row.shard).collect();
 
-    let of_cluster = list_outages(&rows, limits);
+    let of_cluster = list_outages(&rows, &all, None, limits);
     let mut of_shards = Vec::new();
     let mut affected = BTreeSet::new();
     for shard in &shards {
         let own: Vec<&Row> = rows.iter().copied().filter(|row| row.shard == *shard).collect();
-        for outage in list_outages(&own, limits) {
+        for outage in list_outages(&own, &all, Some(shard), limits) {
             affected.insert(*shard);
             of_shards.push(outage);
         }
@@ -94,7 +95,7 @@ fn parse_rows(table: &[u8], limits: &Limits) -> Vec<Row> {
 }
 
 /// Cuts the run at each invocation and each end, and asks for each slice whether an operation waited in it.
-fn list_outages(rows: &[&Row], limits: &Limits) -> Vec<Outage> {
+fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits) -> Vec<Outage> {
     let mut times: Vec<u64> =
         rows.iter().flat_map(|row| [row.invoked, row.ended]).chain([limits.since]).collect();
     times.retain(|time| *time >= limits.since);
@@ -114,25 +115,50 @@ fn list_outages(rows: &[&Row], limits: &Limits) -> Vec<Outage> {
         }
     }
 
+    let everything: Vec<&Row> = all.iter().collect();
     let mut outages = Vec::new();
     for (answers, slices) in slices_by_answers {
         let max_pause = slices.iter().map(|[start, end]| end - start).sum::<u64>().max(1_000_000_000);
         let mut groups: Vec<Vec<[u64; 2]>> = Vec::new();
         for slice in slices {
-            match groups.last_mut().filter(|group| slice[0] <= group.last().unwrap()[1] + max_pause) {
+            let continues = |end| slice[0] <= end + max_pause || !has_answer(&everything, end, slice[0]);
+            match groups.last_mut().filter(|group| continues(group.last().unwrap()[1])) {
                 Some(group) => group.push(slice),
                 None => groups.push(vec![slice]),
             }
         }
 
         for group in groups {
+            let start = group[0][0];
             let end = group.last().unwrap()[1];
-            let longest_pause = (1..group.len()).map(|at| group[at][0] - group[at - 1][1]).max().unwrap_or(0);
-            let reaches_end = end + (2 * longest_pause).max(1_000_000_000) >= limits.run_end;
-            let is_ongoing = reaches_end && answers == count_answers(rows, u64::MAX);
-            outages.push(Outage { start: group[0][0], end, is_ongoing });
+            let is_other =
+                |row: &&Row| row.is_read != rows[0].is_read && shard.is_none_or(|own| row.shard == own);
+            let others: Vec<&Row> = all.iter().filter(is_other).collect();
+            let delays: Vec<[u64; 2]> =
+                all.iter().filter(|row| row.is_delayed).map(|row| [row.invoked, row.ended]).collect();
+            let during: Vec<[u64; 2]> =
+                delays.iter().copied().filter(|[from, to]| start <= *to && *from <= end).collect();
+
+            let is_all_dead = !limits.has_stopped_clients && !has_answer(&everything, end, u64::MAX);
+            let seems_dead = limits.run_end <= end + find_usual_pause(&group)
+                && limits.run_end
+                    <= delays.iter().map(|[_, to]| *to).max().unwrap() + find_usual_pause(&during)
+                && (has_answer(&others, start, end) || !has_answer(&others, end, u64::MAX));
+            let is_ongoing = answers == count_answers(rows, u64::MAX) && (is_all_dead || seems_dead);
+            outages.push(Outage { start, end, is_ongoing });
         }
     }
     outages.retain(|outage| outage.end - outage.start >= limits.min_duration);
     outages
+}
+
+fn has_answer(rows: &[&Row], after: u64, until: u64) -> bool {
+    rows.iter().any(|row| row.is_answered && after < row.ended && row.ended <= until)
+}
+
+/// `periods` are in the order of their starts.
+fn find_usual_pause(periods: &[[u64; 2]]) -> u64 {
+    let pause =
+        |at: usize| periods[at][0].saturating_sub(periods[..at].iter().map(|[_, end]| *end).max().unwrap());
+    (1..periods.len()).map(|at| 2 * pause(at)).fold(1_000_000_000, u64::max)
 }

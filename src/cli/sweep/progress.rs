@@ -438,6 +438,9 @@ impl<'a> ScenarioSweep<'a> {
             for kind in kinds.filter(|kind| kind.count > 1) {
                 writeln!(text, "{name}{} seeds failed in this way, first {}", kind.count, kind.seeds[0])?;
             }
+            if self.has_loss_without_violation {
+                writeln!(text, "{name}{}", self.format_summary_line())?;
+            }
         } else {
             self.write_sweep_statistics(text)?;
             self.print_speed_and_warnings(seconds, text)?;

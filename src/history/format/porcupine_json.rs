@@ -23,7 +23,14 @@ use crate::history::place::{FilePosition, HistoryError, ParseResult, create_posi
 use crate::history::{Event, Function, History, Kind, Map, Value};
 
 pub(super) fn begins_with_porcupine_operation(text: &str) -> bool {
-    let object = text.split_inclusive('}').take(3).collect::<String>().to_ascii_lowercase();
+    // `Input` and `Output` can contain objects, such as an error. A brace in a string can only shift the end.
+    let mut depth = 0;
+    let is_end = |letter: char| {
+        depth += i32::from(letter == '{') - i32::from(letter == '}');
+        depth == 0
+    };
+    let flat_end = text.split_inclusive('}').take(3).map(str::len).sum();
+    let object = text[..text.find(is_end).unwrap_or(text.len()).max(flat_end)].to_ascii_lowercase();
     ["\"input\"", "\"call\"", "\"return\""].iter().all(|name| object.contains(name))
 }
 
@@ -175,8 +182,12 @@ fn find_output_error(output: &Map, f: &Function) -> Option<OutputError> {
         text: format!("{name} {}", value.to_short_text()),
         outcome,
     };
-    let find_flag =
-        |name, flag| find_json_entry(output, &[name]).filter(|(_, one)| **one == Value::Bool(flag));
+    let find_flag = |name, flag: bool| {
+        find_json_entry(output, &[name]).filter(|(_, value)| match value {
+            Value::Text(text) => text.eq_ignore_ascii_case(&flag.to_string()),
+            _ => **value == Value::Bool(flag) || **value == Value::Int(flag.into()),
+        })
+    };
 
     if let Some(unknown) = find_flag("unknown", true) {
         return Some(create(unknown, Kind::Info));
@@ -240,6 +251,7 @@ fn convert_operations_to_history(mut operations: Vec<PorcupineOperation>) -> Res
 #[cfg(test)]
 mod tests {
     use super::super::{Format, ReadOptions, read};
+    use crate::history::Kind;
     use crate::history::{Completion, History};
 
     fn parse(text: &str) -> Result<History, String> {
@@ -289,5 +301,16 @@ mod tests {
         assert!(with("7", "9").starts_with("line 2, column 1: expected an `Input` such as"));
         assert!(with("{\"Op\":7}", "9").contains("expected an `Op` in `Input`"));
         assert!(with("{\"Op\":0}", "4").contains("returns at 4, before it is called at 5"));
+    }
+
+    #[test]
+    fn errors_can_be_objects_and_flags_can_be_texts() {
+        for (output, kind) in [(r#"{"Error":{}}"#, Kind::Info), (r#"{"Ok":"false"}"#, Kind::Fail)] {
+            let text = format!(
+                r#"[{{"Input":{{"Op":1,"Key":"k","Value":"a"}},"Call":1,"Output":{output},"Return":2,"ClientId":0}}]"#
+            );
+            let history = read(text.as_bytes(), None, Default::default()).unwrap();
+            assert_eq!(history.events[1].kind, kind, "{text}");
+        }
     }
 }

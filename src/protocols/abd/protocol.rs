@@ -52,6 +52,8 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn declare_effects(config: &AbdConfig, effects: &mut Effects<'_>) {
+    effects.require_reads([Bug::ReadsWithoutWriteBack]);
+
     effects.require(config.write_back, "`write_back` is already false", [Bug::ReadsWithoutWriteBack]);
     effects.require(config.nodes > 1, "a single node sends no messages", ["resend_after"]);
     effects.require_spare_disk(config.max_damaged_disks() > 0);

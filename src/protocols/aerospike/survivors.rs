@@ -32,11 +32,12 @@ impl Lineages {
 }
 
 /// The version that wins all conflicts survives. In SC, a partition waits for the nodes with its data. In AP, the
-/// running nodes serve every partition, so a version that only stopped nodes have does not survive.
+/// running nodes serve every partition, so a version does not survive on a node that never returns.
 pub(super) fn list_surviving_writes(state: &FinalState<Aerospike>) -> Vec<Lineage> {
     let Some(first) = state.nodes().next() else { return Vec::new() };
     let counts_disks = first.config.is_consistent() || state.running.is_empty();
-    let nodes: Vec<&Aerospike> = if counts_disks { state.nodes().collect() } else { state.running.clone() };
+    let nodes: Vec<&Aerospike> =
+        if counts_disks { state.nodes().collect() } else { [&state.running[..], &state.returning].concat() };
 
     let find_survivor = |&key: &u32| {
         let winner = match find_settled_master(&nodes, key) {

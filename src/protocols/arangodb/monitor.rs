@@ -22,6 +22,7 @@ use crate::monitor::{Evidence, Monitor, ObservationId, ObservationSummary, Obser
 pub(crate) enum Event {
     // Agents.
     Transacted { state: Arc<AgencyState>, transaction: Arc<Transaction> },
+    RestoredSnapshot { state: Arc<AgencyState> },
     Supervises { term: u64 },
     FirstHeartbeat { server: ServerId },
     Judged { server: ServerId, health: Health },
@@ -161,6 +162,10 @@ impl Monitor<Event> for ClusterMonitor {
         let server = ServerId(node.0);
         self.record(server, event);
         match *event {
+            // An agent can crash between a transaction and its report, and then restart from a snapshot.
+            Event::RestoredSnapshot { ref state } if state.revision > self.state.revision => {
+                self.state = state.clone();
+            }
             Event::Transacted { ref state, ref transaction } => {
                 self.check_agreement(at, node, state.revision, transaction);
                 self.on_transaction(at, state, transaction);
@@ -492,7 +497,7 @@ impl ClusterMonitor {
             return;
         }
         let before = std::mem::replace(&mut self.state, state.clone());
-        // An agent can crash between a transaction and its report, and then restart from a snapshot.
+        // The reports in between may have been lost in a crash.
         if state.revision > before.revision + 1 {
             return;
         }

@@ -40,6 +40,8 @@ pub(super) struct Node<G: Consensus> {
     consensus: Option<G>,
     /// While its task is stopped, an agent loses messages, and its timers wait.
     delayed_timers: Vec<G::Timer>,
+    /// The latest revision of the Agency that this agent has reported to the monitor.
+    reported_revision: u64,
 }
 
 struct TaskScope;
@@ -122,7 +124,7 @@ impl<G: Consensus> Process for Node<G> {
             let scope = ConsensusScope { first_agent: config.coordinators };
             ctx.run_process(&scope, |ctx| G::start_agent(config, store, own, ctx))
         });
-        let mut node = Node { task, consensus, delayed_timers: Vec::new() };
+        let mut node = Node { task, consensus, delayed_timers: Vec::new(), reported_revision: 0 };
         node.connect_agent(ctx);
         node
     }
@@ -287,7 +289,13 @@ impl<G: Consensus> Node<G> {
         }
         let Some(consensus) = &mut self.consensus else { return };
         for (transaction, state) in consensus.store_mut().unreported.drain(..) {
+            self.reported_revision = state.revision;
             ctx.observe(Event::Transacted { state, transaction });
+        }
+        let state = &consensus.store().state;
+        if state.revision > self.reported_revision {
+            self.reported_revision = state.revision;
+            ctx.observe(Event::RestoredSnapshot { state: state.clone() });
         }
         if let TaskState::Agent(agent) = &mut self.task.state {
             let (term, state) = (consensus.leads(), &consensus.store().state);

@@ -84,6 +84,8 @@ fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -
 }
 
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
+    effects.require_reads([Bug::DeposedLeaderServesReads]);
+
     const MOVES: &[&str] = &["move-shard", "clean-out", "scale-dbservers"];
     let has_secondaries = config.secondaries > 0;
     let of_secondaries = [

@@ -60,6 +60,8 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
+    effects.require_reads([Bug::ReadsUnconfirmed]);
+
     let has_leases = config.reads == ReadMode::Lease;
     effects.require(
         has_leases,

@@ -68,6 +68,8 @@ fn validate<G: SupervisorProtocol>(settings: &Settings, around: &ValidationConte
 }
 
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
+    effects.require_reads([Bug::ReadsUnfenced]);
+
     let has_in_sync_set = config.form == ReplicationMode::InSync;
     let in_sync_bugs = [
         Bug::ForgetsFollowers,

@@ -71,6 +71,7 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
     let confirms_reads = !matches!(config.reads, ReadMode::Log | ReadMode::Stale);
     let unconfirmed = "with these `reads`, no leader confirms a read";
     effects.require(confirms_reads, unconfirmed, [Bug::ReadsUnconfirmed, Bug::ReadsBeforeNoop]);
+    effects.require_reads([Bug::ReadsUnconfirmed, Bug::ReadsBeforeNoop]);
     effects.require(
         config.reads == ReadMode::Follower,
         "it needs `reads = \"follower\"`",

@@ -82,6 +82,8 @@ fn validate<P: GroupProtocols>(settings: &Settings, around: &ValidationContext<'
 }
 
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
+    effects.require_reads([Bug::ReadsWhileFrozen, Bug::ReadsBeforeNoop]);
+
     const MOVES: &[&str] = &["move", "merge", "add-group", "remove-group"];
     let move_bugs = [
         Bug::ObeysOldMap,
