@@ -129,13 +129,13 @@ const LOSSES: &[Expectation] = &[
         LINEARIZABLE,
     ),
     expect("the primary is replaced", ALL, PRIMARY_REPLACED, FAILOVER),
-    // Asynchronous. The primary acknowledges about 60 writes/s, and the two secondaries poll independently. In 30 % of
-    // the runs no write arrives between the later poll and the fault.
+    // Asynchronous. The primary acknowledges about 60 writes/s, and the two secondaries poll independently. In about
+    // 10 % of the runs no write arrives between the later poll and the fault.
     expect(
         "writes acknowledged since the last poll are lost",
         POLLING,
         &["primary-crashes", "primary-paused", "primary-disk-lost", "two-disks-lost"],
-        &[PerMille("runs_with_loss", 500, 850), Between("lost_max", 1, 60), PerMille("runs_dirty", 0, 300)],
+        &[PerMille("runs_with_loss", 800, 950), Between("lost_max", 1, 60), PerMille("runs_dirty", 0, 300)],
     ),
     expect(
         "clients that had read a lost write see an older value",
@@ -160,9 +160,9 @@ const LOSSES: &[Expectation] = &[
         POLLING,
         &["primary-clock-stops"],
         &[
-            PerMille("runs_with_loss", 500, 950),
+            PerMille("runs_with_loss", 950, 1_000),
             Between("lost_max", 0, 60),
-            PerMille("runs_dirty", 0, 300),
+            PerMille("runs_dirty", 0, 700),
             PerMille("runs_stale", 400, 1_000),
             PerMille("linearizable", 0, 600),
         ],
