@@ -211,7 +211,7 @@ fn rollback_is_counted_although_later_writes_hide_it() {
         check.measure = ['durability']
         faults = [{ kind = 'partition', isolate = 0, at = '10s', for = '30s' }]");
     let measured = outcome.measures.durability.unwrap().found.unwrap();
-    // The old primary acknowledged 1,307 writes during the partition, and two just before it.
+    // All writes that the old primary acknowledged during the partition are rolled back.
     assert_eq!([measured.acknowledged, measured.lost, measured.dirty_reads], [2574, 1309, 1173]);
 }
 
@@ -359,6 +359,18 @@ fn short_restart_is_an_outage_of_its_length() {
          faults = [{ kind = 'crash', target = 'role:dbservers', at = '25s', for = '5s' }]",
     );
     assert!((4.9..7.0).contains(&seconds) && !summary.longest.unwrap().is_lower_bound, "{summary:?}");
+}
+
+/// The resumed node is still a cluster of its own when it answers the final reads, so half of them are stale.
+#[test]
+fn stale_final_reads_add_no_lost_writes() {
+    let count_lost = |set: &[String]| {
+        let contestants = shipped::contestants("aerospike/pause", set);
+        registry::run(&contestants[1].scenario, Seed(7), &mut ()).losses.unwrap().lost
+    };
+    let read_after_the_merge = ["clients.read_back_after=22s".to_string()];
+
+    assert_eq!([count_lost(&[]), count_lost(&read_after_the_merge)], [6, 6]);
 }
 
 /// Clients stop writing when the only replica fails.
