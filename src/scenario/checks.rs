@@ -168,14 +168,35 @@ impl Decoder<'_> {
         levels.find(|level| level.find_check_name() == check)
     }
 
-    pub(super) fn decode_liveness_section(
+    /// The `duration` of a preset gives way to a file that needs more time for `liveness`. Contestants must
+    /// run equally long, so a comparison has to set `duration` itself.
+    pub(super) fn lengthen_run_of_preset(&mut self, liveness: &DecodedTable) {
+        let Some(duration) = self.top.settings.duration("duration") else { return };
+        if !self.is_set_by_preset(&self.top, "duration") || !self.contestants.is_empty() {
+            return;
+        }
+
+        let after = liveness.settings.duration("after");
+        let within = liveness.settings.duration("within").unwrap_or_default();
+        let required = if self.is_set_by_preset(liveness, "within") { SimDuration::ZERO } else { within };
+        // The default of `after` is at least half of the run.
+        if after.unwrap_or(required) + required < duration {
+            return;
+        }
+
+        let recovery = SimDuration::from_ns(within.as_ns() + within.as_ns() / 4);
+        let longer = (after.unwrap_or(recovery) + recovery).min(YEAR);
+        self.top.settings.insert_setting("duration", SettingValue::Duration(longer));
+    }
+
+    pub(super) fn read_liveness_settings(
         &mut self,
+        mut table: DecodedTable,
         own: Option<&DecodedTable>,
         faults: &[Fault],
         has_swarm: bool,
         network: &DecodedNetwork,
     ) -> Liveness {
-        let mut table = self.decode_section(&LIVENESS, &[]);
         let duration = self.top.settings.duration("duration");
         let has_preset_limit = self.is_set_by_preset(&table, "within");
         let mut within = table.settings.duration("within");

@@ -4,6 +4,7 @@
 
 use toml::de::DeValue;
 
+use super::checks::LIVENESS;
 use super::decode::{DecodedTable, Decoder};
 use super::diagnostics::{find_name_within_two_edits, quote_input, suggest_valid_names};
 use super::protocol::list_tables_for_all_links;
@@ -27,6 +28,8 @@ pub(super) struct DecodedNetwork {
 impl<'p> Decoder<'p> {
     pub(super) fn decode_scenario(&mut self, name: String) -> Option<Scenario> {
         self.top = self.decode_top_level_keys();
+        let liveness = self.decode_section(&LIVENESS, &[]);
+        self.lengthen_run_of_preset(&liveness);
         let nodes = self.top.settings.count("nodes").map(|nodes| nodes as u32);
         let duration = self.top.settings.duration("duration");
         let (placement, network) = (self.decode_topology(), self.decode_network());
@@ -53,7 +56,8 @@ impl<'p> Decoder<'p> {
         self.add_settings_of_required_sections(&network, &placement, rest, own.as_ref());
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
-        let liveness = self.decode_liveness_section(own.as_ref(), &faults, swarm.is_some(), &network);
+        let liveness =
+            self.read_liveness_settings(liveness, own.as_ref(), &faults, swarm.is_some(), &network);
         let until = clients.as_ref().and_then(|clients| clients.until);
         let (promises, stops_at_violation, measures) =
             self.decode_check_section(own.as_ref(), &node_settings, until);

@@ -7,7 +7,7 @@ use crate::base::keys::{AdminCommand, KeyProblem};
 use crate::faults::Action;
 
 /// The faults after which a node starts again.
-const CRASHES: [&str; 5] = ["crash", "crash_loop", "rolling_restart", "replace", "restart"];
+pub(super) const CRASHES: [&str; 5] = ["crash", "crash_loop", "rolling_restart", "replace", "restart"];
 
 /// The valid scenario for which the reader collects warnings.
 #[derive(Clone, Copy, Debug)]

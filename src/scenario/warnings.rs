@@ -8,12 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml::de::DeTable;
 
 use super::decode::{Decoder, Span, Value, decode_default_value};
-use super::effects::EffectScope;
+use super::effects::{CRASHES, EffectScope};
 use super::section_effects::declare_effects_of_sections;
 use super::sources::ScenarioFiles;
 use super::{Diagnostic, Diagnostics, LocatedError, NodeSettings, Scenario, ValidationContext, sections};
-use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
+use crate::base::keys::{KeyProblem, Section, SettingValue, Settings, Target};
 use crate::base::{NodeId, SimTime};
+use crate::faults::Fault;
 use crate::network::{LINK_SECTION, LinkOverride};
 
 #[derive(Default)]
@@ -170,6 +171,12 @@ impl<'p> Decoder<'p> {
                 continue;
             }
 
+            if table.since > SimTime::ZERO && !may_restart_any(scenario, &nodes) {
+                let reason = "no fault restarts its nodes, and `since` excludes their first start";
+                warnings.add(written.span(), SUBJECT, reason);
+                continue;
+            }
+
             let replaces_earlier =
                 all[..index].iter().any(|earlier| !list_nodes(earlier).is_disjoint(&nodes));
             let is_varied =
@@ -269,6 +276,22 @@ fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
         }
     }
     all
+}
+
+/// Returns false only if no seed restarts any of the `nodes`.
+fn may_restart_any(scenario: &Scenario, nodes: &BTreeSet<NodeId>) -> bool {
+    let may_select = |target: &Target| match target {
+        Target::Nodes(listed) | Target::Place { nodes: listed, .. } | Target::Role { nodes: listed, .. } => {
+            listed.iter().any(|node| nodes.contains(node))
+        }
+        _ => true,
+    };
+    let may_restart = |fault: &Fault| {
+        CRASHES.contains(&fault.action.kind()) && fault.action.target().is_none_or(may_select)
+    };
+
+    // The end of all faults can restart any node.
+    scenario.swarm.is_some() || scenario.liveness.healing.is_some() || scenario.faults.iter().any(may_restart)
 }
 
 /// An empty list selects all nodes.

@@ -176,6 +176,39 @@ fn a_key_overrides_the_conflicting_key_of_a_preset() {
     assert_eq!(list_warnings(&folder, "child.toml"), [""; 0]);
 }
 
+#[test]
+fn duration_of_a_preset_gives_way_to_the_liveness_settings() {
+    let folder = Folder::new("longer-run");
+    let find_length = |liveness: &str| {
+        folder.write("a.toml", format!("protocol='abd'\npreset='hell'\nclients.think='1s'\n{liveness}"));
+        let report = folder.atropos("run a.toml").with(0).out;
+        let before = report.split(" simulated seconds").next().unwrap();
+        before.rsplit(' ').next().unwrap().to_owned()
+    };
+
+    assert_eq!(find_length("liveness.within='9s'"), "20.000");
+    assert_eq!(find_length("liveness.after='19s'"), "20.000");
+    assert_eq!(find_length("liveness.within='10s'"), "25.000");
+    assert_eq!(find_length("liveness.after='30s'"), "37.500");
+    assert_eq!(find_length("liveness={after='16s',within='4s'}"), "21.000");
+}
+
+#[test]
+fn settings_for_a_restart_that_never_occurs_get_a_warning() {
+    let text = |node: u32| {
+        format!(
+            "protocol='raft'\n{CRASH}\n[[node_settings]]\nnodes=[{node}]\nsince='1ms'\nset={{pre_vote=true}}"
+        )
+    };
+
+    let reason = "no fault restarts its nodes, and `since` excludes their first start";
+    assert_eq!(
+        warn_about(&text(1)),
+        [format!("a.toml:3:1: this `[[node_settings]]` table has no effect: {reason}")]
+    );
+    assert_eq!(warn_about(&text(0)), [""; 0]);
+}
+
 fn list_checks(text: &str) -> Vec<String> {
     let folder = Folder::new("default-levels");
     folder.write("a.toml", text);
