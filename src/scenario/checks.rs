@@ -185,8 +185,10 @@ impl Decoder<'_> {
         }
 
         let recovery = SimDuration::from_ns(within.as_ns() + within.as_ns() / 4);
-        let longer = (after.unwrap_or(recovery) + recovery).min(YEAR);
-        self.top.settings.insert_setting("duration", SettingValue::Duration(longer));
+        let longer = after.unwrap_or(recovery) + recovery;
+        if longer <= YEAR {
+            self.top.settings.insert_setting("duration", SettingValue::Duration(longer));
+        }
     }
 
     pub(super) fn read_liveness_settings(

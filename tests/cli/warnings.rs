@@ -191,6 +191,10 @@ fn duration_of_a_preset_gives_way_to_the_liveness_settings() {
     assert_eq!(find_length("liveness.within='10s'"), "25.000");
     assert_eq!(find_length("liveness.after='30s'"), "37.500");
     assert_eq!(find_length("liveness={after='16s',within='4s'}"), "21.000");
+
+    folder.write("a.toml", "protocol='abd'\npreset='hell'\nliveness.within='365d'");
+    let error = folder.atropos("validate a.toml").with(2).err;
+    assert!(error.contains("this run ends after 20s"), "{error}");
 }
 
 #[test]
