@@ -1,5 +1,8 @@
 //! Packs the shipped scenarios into the program, so that an installed one has them in any folder.
-#![expect(clippy::disallowed_methods, reason = "reads what cargo says and writes what the program includes")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "reads what cargo says and writes what the program includes"
+)]
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -30,7 +33,11 @@ fn main() -> io::Result<()> {
 fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        if entry.file_type()?.is_dir() { collect(&entry.path(), files)? } else { files.push(entry.path()) }
+        if entry.file_type()?.is_dir() {
+            collect(&entry.path(), files)?
+        } else {
+            files.push(entry.path())
+        }
     }
     Ok(())
 }

@@ -17,11 +17,25 @@ fn matrix() -> Vec<(String, Shape)> {
     let mut add = |workload, operations, clients, keys, crashes, stale| {
         let name = format!(
             "{}/{operations} operations, {clients} clients, {keys} keys{}{}",
-            if workload == Workload::UniqueWrites { "unique" } else { "cas" },
+            if workload == Workload::UniqueWrites {
+                "unique"
+            } else {
+                "cas"
+            },
             if crashes > 0 { ", 1 % crashed" } else { "" },
             if stale { ", stale" } else { "" },
         );
-        matrix.push((name, Shape { workload, operations, clients, keys, crashes, stale }));
+        matrix.push((
+            name,
+            Shape {
+                workload,
+                operations,
+                clients,
+                keys,
+                crashes,
+                stale,
+            },
+        ));
     };
     for clients in [10, 100] {
         for stale in [false, true] {
@@ -45,13 +59,21 @@ fn judging(criterion: &mut Criterion) {
         let history = history(shape);
         let operations = history.operations().expect("the history is sound");
         let judge = |operations| {
-            let case = specification.case(&history, operations).expect("the model has these operations");
+            let case = specification
+                .case(&history, operations)
+                .expect("the model has these operations");
             judge(&case, &mut Budget::UNLIMITED.clone())
         };
-        let expected = if shape.stale { Verdict::Invalid } else { Verdict::Valid };
+        let expected = if shape.stale {
+            Verdict::Invalid
+        } else {
+            Verdict::Valid
+        };
         assert_eq!(judge(operations.clone()).verdict, expected, "{name}");
         let mut group = criterion.benchmark_group("judge");
-        group.sample_size(10).throughput(Throughput::Elements(shape.operations as u64));
+        group
+            .sample_size(10)
+            .throughput(Throughput::Elements(shape.operations as u64));
         group.bench_function(name, |bencher| {
             // A report is small; the case, which holds the operations, is dropped within the time.
             bencher.iter_batched(

@@ -2,7 +2,11 @@
 //!
 //! `cargo bench --bench engine`; criterion prints the throughput of each.
 
-#![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark looks at the clock")]
+#![expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a benchmark looks at the clock"
+)]
 
 mod workloads;
 
@@ -52,7 +56,11 @@ fn measure_gossip(c: &mut Criterion, name: &str, nodes: u32, rumours: u32) {
     let world = gossip::world_of(nodes, rumours);
     let mut ahead = world.clone();
     ahead.run_until(SimTime::MAX, 20 * pending, &mut ());
-    assert!(ahead.pending() as u64 >= pending, "{} of {pending} rumours are left", ahead.pending());
+    assert!(
+        ahead.pending() as u64 >= pending,
+        "{} of {pending} rumours are left",
+        ahead.pending()
+    );
     measure(c, name, (10 * pending).max(1_000_000), messages, world);
 }
 
@@ -90,8 +98,8 @@ fn measure_multi_paxos(c: &mut Criterion, nodes: u32) {
     group.finish();
 }
 
-/// Times whole runs, judging included: simulated seconds a second. A thousand seeds once, as a sweep
-/// would run them, and then a few under criterion's eye.
+/// Times whole runs, judging included: simulated seconds a second. A thousand seeds once, as a
+/// sweep would run them, and then a few under criterion's eye.
 fn measure_seeds(c: &mut Criterion) {
     const SEEDS: u64 = 1_000;
     let (scenario, flaky) = (seeds::scenario(), seeds::flaky());
@@ -100,7 +108,10 @@ fn measure_seeds(c: &mut Criterion) {
         let operations: u64 = (0..SEEDS).map(|seed| seeds::run(scenario, seed)).sum();
         let took = begin.elapsed().as_secs_f64();
         let times = (SEEDS * seeds::SECONDS) as f64 / took;
-        println!("{name}: {SEEDS} seeds, {operations} operations, {took:.3} s: {times:.0} times real time");
+        println!(
+            "{name}: {SEEDS} seeds, {operations} operations, {took:.3} s: {times:.0} times real \
+             time"
+        );
     }
     let mut group = c.benchmark_group("engine");
     let mut seed = 0;
@@ -120,9 +131,20 @@ fn engine(c: &mut Criterion) {
     for nodes in [5, 100, 1_000, 10_000, 100_000] {
         measure_gossip(c, &format!("w2 gossip {nodes}"), nodes, 1);
     }
-    measure(c, "w2 gossip 100, faulty links", 1_000_000, messages, gossip::faulty(100));
+    measure(
+        c,
+        "w2 gossip 100, faulty links",
+        1_000_000,
+        messages,
+        gossip::faulty(100),
+    );
     for rumours in [1, 100, 1_000] {
-        measure_gossip(c, &format!("w2 pending {}", 1_000 * rumours), 1_000, rumours);
+        measure_gossip(
+            c,
+            &format!("w2 pending {}", 1_000 * rumours),
+            1_000,
+            rumours,
+        );
     }
     measure(c, "w3 heartbeats", 1_000_000, events, heartbeats::world());
     measure_raft(c, 3);

@@ -1,11 +1,13 @@
-//! How long an operation takes under each protocol, in SIMULATED time, through criterion's statistics.
+//! How long an operation takes under each protocol, in SIMULATED time, through criterion's
+//! statistics.
 //!
-//! `cargo bench --bench latency`; with `-- --save-baseline NAME` and `-- --baseline NAME` a change of a protocol is
-//! judged by criterion's own test. A sample is one seed: the mean latency of what succeeded in its run. All protocols
-//! meet the same seeds, and so the same weather.
+//! `cargo bench --bench latency`; with `-- --save-baseline NAME` and `-- --baseline NAME` a change
+//! of a protocol is judged by criterion's own test. A sample is one seed: the mean latency of what
+//! succeeded in its run. All protocols meet the same seeds, and so the same weather.
 //!
-//! Criterion asks each sample for as many iterations as its clock finds room for. Seeds that depended on that would
-//! give other numbers on a slow day; so a sample counts its seed as often as it is asked to, and simulates it once.
+//! Criterion asks each sample for as many iterations as its clock finds room for. Seeds that
+//! depended on that would give other numbers on a slow day; so a sample counts its seed as often as
+//! it is asked to, and simulates it once.
 
 use std::time::Duration;
 
@@ -29,16 +31,20 @@ const SURROUNDINGS: [(&str, bool, &str); 3] = [
     (
         "leader crash",
         false,
-        "preset = \"lan\"\nduration = \"12s\"\nfaults = [{ kind = \"crash\", target = \"leader\", at = \"4s\", for = \"5s\" }]",
+        "preset = \"lan\"\n\
+         duration = \"12s\"\n\
+         faults = [{ kind = \"crash\", target = \"leader\", at = \"4s\", for = \"5s\" }]",
     ),
 ];
 
-/// A scenario for the protocol `name`, with three copies of the data; `None` if there is nothing to compare.
+/// A scenario for the protocol `name`, with three copies of the data; `None` if there is nothing to
+/// compare.
 fn scenario(name: &str, far: bool, surroundings: &str) -> Option<Scenario> {
     let (nodes, settings) = match (name, far) {
         // It decides one value and is done.
         ("paxos", _) => return None,
-        // Three of the nodes hold no copy but watch over the others; they are as patient as elections are long.
+        // Three of the nodes hold no copy but watch over the others; they are as patient as
+        // elections are long.
         ("primary-secondary", _) => (6, PATIENCE),
         ("raft" | "multi-paxos", true) => (3, ELECTIONS_FAR),
         _ => (3, ""),
@@ -46,10 +52,22 @@ fn scenario(name: &str, far: bool, surroundings: &str) -> Option<Scenario> {
     // More patience than the distance asks for would hide how soon there is a new leader.
     let retry = if far { "800ms" } else { "50ms" };
     let text = format!(
-        "protocol = \"{name}\"\nnodes = {nodes}\n{surroundings}\n\
-         [clients]\ncount = 4\nthink = \"20ms\"\nretry = \"{retry}\"\ntimeout = \"8s\"\n[{name}]\n{settings}"
+        "protocol = \"{name}\"\n\
+         nodes = {nodes}\n\
+         {surroundings}\n\
+         [clients]\n\
+         count = 4\n\
+         think = \"20ms\"\n\
+         retry = \"{retry}\"\n\
+         timeout = \"8s\"\n\
+         [{name}]\n\
+         {settings}"
     );
-    let source = scenario::Source { path: name, name: name.into(), text: text.as_bytes() };
+    let source = scenario::Source {
+        path: name,
+        name: name.into(),
+        text: text.as_bytes(),
+    };
     Some(scenario::read(source, &registry::specs()).unwrap_or_else(|wrong| panic!("{wrong:?}")))
 }
 
@@ -73,12 +91,22 @@ const PATIENCE: &str = r#"
 /// The mean latency of the operations that succeeded, in whole nanoseconds.
 fn mean_latency(history: &History) -> u64 {
     let operations = history.operations().expect("a history of our own");
-    let time = |index: usize| history.events[index].time.expect("a history of our own has times");
-    let timed = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
-    let timed = timed.filter_map(|operation| Some((time(operation.invoked), time(operation.returned?))));
-    let latencies = timed.filter(|(from, _)| *from >= WARM_UP).map(|(from, until)| until.since(from));
-    let (count, sum) =
-        latencies.fold((0, 0), |(count, sum), latency: SimDuration| (count + 1, sum + latency.as_ns()));
+    let time = |index: usize| {
+        history.events[index]
+            .time
+            .expect("a history of our own has times")
+    };
+    let timed = operations
+        .iter()
+        .filter(|operation| operation.outcome == Completion::Ok);
+    let timed =
+        timed.filter_map(|operation| Some((time(operation.invoked), time(operation.returned?))));
+    let latencies = timed
+        .filter(|(from, _)| *from >= WARM_UP)
+        .map(|(from, until)| until.since(from));
+    let (count, sum) = latencies.fold((0, 0), |(count, sum), latency: SimDuration| {
+        (count + 1, sum + latency.as_ns())
+    });
     assert!(count > 0, "no operation succeeded");
     sum / count
 }
@@ -132,9 +160,15 @@ fn latency(c: &mut Criterion<SimulatedTime>) {
     for (surroundings, far, text) in SURROUNDINGS {
         let mut group = c.benchmark_group(surroundings);
         group.sampling_mode(SamplingMode::Flat);
-        for name in registry::PROTOCOLS.iter().map(|protocol| protocol.spec.name) {
-            let Some(scenario) = scenario(name, far, text) else { continue };
-            // The first call is criterion's warm-up, which is over at once; each further one is a sample.
+        for name in registry::PROTOCOLS
+            .iter()
+            .map(|protocol| protocol.spec.name)
+        {
+            let Some(scenario) = scenario(name, far, text) else {
+                continue;
+            };
+            // The first call is criterion's warm-up, which is over at once; each further one is a
+            // sample.
             let mut seeds = 0..;
             group.bench_function(name, |bencher| {
                 let seed = Seed(seeds.next().expect("seeds without end"));

@@ -1,5 +1,5 @@
-//! Chain replication (van Renesse and Schneider, 2004) without reconfiguration: a request passes from the first node to
-//! the last node, which answers the client.
+//! Chain replication (van Renesse and Schneider, 2004) without reconfiguration: a request passes
+//! from the first node to the last node, which answers the client.
 
 use std::convert::Infallible;
 use std::process::ExitCode;
@@ -42,15 +42,28 @@ impl Process for Node {
     type Timer = ();
 
     fn start(config: &Config, mut boot: Boot<ClientRequest>, _: &mut Context<Self>) -> Self {
-        let mut node = Node { config: *config, registers: Registers::default() };
+        let mut node = Node {
+            config: *config,
+            registers: Registers::default(),
+        };
         for request in boot.take(JournalId::default()).into_iter().flatten() {
             node.registers.execute(request);
         }
         node
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, operation: Operation, ctx: &mut Context<Self>) {
-        let request = ClientRequest { client, id, operation };
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        operation: Operation,
+        ctx: &mut Context<Self>,
+    ) {
+        let request = ClientRequest {
+            client,
+            id,
+            operation,
+        };
         match operation {
             Operation::Read { .. } if self.config.reads_anywhere => {
                 let answer = self.registers.execute(request);
@@ -66,18 +79,25 @@ impl Process for Node {
     }
 }
 
-const CHAIN: Protocol =
-    Protocol::new("chain", "Chain replication without reconfiguration.", run).with_bugs(&[BugSwitch {
+const CHAIN: Protocol = Protocol::new("chain", "Chain replication without reconfiguration.", run)
+    .with_bugs(&[BugSwitch {
         name: "chain/reads-anywhere",
         doc: "Every node answers reads from its own state.",
     }]);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let reads_anywhere = scenario.has_bug("chain/reads-anywhere");
-    Simulation::<Node, _, _>::new(Config { nodes: scenario.nodes, reads_anywhere })
-        .with_clients(ServiceClient::all(DirectService, &scenario.clients, scenario.nodes))
-        .with_quorum(scenario.nodes as usize)
-        .run(scenario, seed, watcher)
+    Simulation::<Node, _, _>::new(Config {
+        nodes: scenario.nodes,
+        reads_anywhere,
+    })
+    .with_clients(ServiceClient::all(
+        DirectService,
+        &scenario.clients,
+        scenario.nodes,
+    ))
+    .with_quorum(scenario.nodes as usize)
+    .run(scenario, seed, watcher)
 }
 
 fn main() -> ExitCode {

@@ -1,7 +1,7 @@
 //! A replicated job queue. It has operations, a model and an invariant of its own.
 //!
-//! Commands pass from node to node, and return to the first node, as in `examples/register.rs`. A worker receives the
-//! job with the lowest number.
+//! Commands pass from node to node, and return to the first node, as in `examples/register.rs`. A
+//! worker receives the job with the lowest number.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -47,7 +47,8 @@ struct Config {
 struct Node {
     config: Config,
     jobs: BTreeSet<i64>,
-    /// The latest request of each client, with its result. A client repeats a request without a response.
+    /// The latest request of each client, with its result. A client repeats a request without a
+    /// response.
     latest: BTreeMap<ClientId, (RequestId, Option<i64>)>,
 }
 
@@ -90,16 +91,33 @@ impl Process for Node {
     type Timer = ();
 
     fn start(config: &Config, mut boot: Boot<Command>, _: &mut Context<Self>) -> Self {
-        let mut node = Node { config: *config, jobs: BTreeSet::new(), latest: BTreeMap::new() };
+        let mut node = Node {
+            config: *config,
+            jobs: BTreeSet::new(),
+            latest: BTreeMap::new(),
+        };
         for command in boot.take(JournalId::default()).into_iter().flatten() {
             node.execute(&command);
         }
         node
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: Request, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: Request,
+        ctx: &mut Context<Self>,
+    ) {
         if ctx.id() == NodeId(0) {
-            self.pass_on(Command { client, id, request }, ctx);
+            self.pass_on(
+                Command {
+                    client,
+                    id,
+                    request,
+                },
+                ctx,
+            );
         } else {
             ctx.reply(client, id, Response::Ask(NodeId(0)));
         }
@@ -121,8 +139,9 @@ impl Process for Node {
     }
 }
 
-/// Adds and takes jobs. A worker has one request at a time, and repeats the request until the result arrives. Many
-/// requests without a known result would make the check of the history very slow.
+/// Adds and takes jobs. A worker has one request at a time, and repeats the request until the
+/// result arrives. Many requests without a known result would make the check of the history very
+/// slow.
 struct Worker {
     config: WorkloadConfig,
     schedule: OperationSchedule,
@@ -140,19 +159,34 @@ impl Worker {
         ctx.set_timer(RETRY, self.config.retry);
     }
 
-    fn record(&self, request: Request, kind: Kind, result: Option<i64>, ctx: &mut ClientContext<Node>) {
+    fn record(
+        &self,
+        request: Request,
+        kind: Kind,
+        result: Option<i64>,
+        ctx: &mut ClientContext<Node>,
+    ) {
         let (f, value) = match request {
             Request::Add(job) => ("add-job", Value::Int(job)),
             Request::Take => ("take-job", result.map_or(Value::Nil, Value::Int)),
         };
         let (process, f, time) = (ctx.id().0.into(), Function::parse(f), Some(ctx.now()));
-        ctx.record(Event { process, kind, f, key: None, value, time });
+        ctx.record(Event {
+            process,
+            kind,
+            f,
+            key: None,
+            value,
+            time,
+        });
     }
 }
 
 impl Client<Node> for Worker {
     fn start(&mut self, ctx: &mut ClientContext<Node>) {
-        let pause = self.schedule.next_interarrival_time(ctx.now(), &mut ctx.workload());
+        let pause = self
+            .schedule
+            .next_interarrival_time(ctx.now(), &mut ctx.workload());
         ctx.set_timer(NEXT, pause);
     }
 
@@ -163,8 +197,13 @@ impl Client<Node> for Worker {
                 self.id = RequestId(self.id.0 + 1);
                 // A job has a random priority and a unique number.
                 let priority = ctx.workload().below(10) as i64;
-                let job = priority * 1_000_000_000 + self.id.0 as i64 * 10_000 + i64::from(ctx.id().0);
-                let request = if ctx.workload().below(2) == 0 { Request::Add(job) } else { Request::Take };
+                let job =
+                    priority * 1_000_000_000 + self.id.0 as i64 * 10_000 + i64::from(ctx.id().0);
+                let request = if ctx.workload().below(2) == 0 {
+                    Request::Add(job)
+                } else {
+                    Request::Take
+                };
                 self.open = Some(request);
                 self.record(request, Kind::Invoke, None, ctx);
                 self.send(request, ctx);
@@ -173,8 +212,16 @@ impl Client<Node> for Worker {
         }
     }
 
-    fn on_response(&mut self, _: NodeId, id: RequestId, response: Response, ctx: &mut ClientContext<Node>) {
-        let Some(request) = self.open.filter(|_| id == self.id) else { return };
+    fn on_response(
+        &mut self,
+        _: NodeId,
+        id: RequestId,
+        response: Response,
+        ctx: &mut ClientContext<Node>,
+    ) {
+        let Some(request) = self.open.filter(|_| id == self.id) else {
+            return;
+        };
         match response {
             Response::Done(result) => {
                 self.open = None;
@@ -207,20 +254,29 @@ impl Model for JobQueue {
     }
 
     fn step(&self, jobs: &Value, operation: &history::HistoryOperation) -> Option<Value> {
-        let Value::List(jobs) = jobs else { unreachable!("the state is a list") };
+        let Value::List(jobs) = jobs else {
+            unreachable!("the state is a list")
+        };
         let mut jobs = jobs.to_vec();
         if operation.f.name() == "add-job" {
             jobs.push(operation.input.clone());
             jobs.sort();
             return Some(jobs.into());
         }
-        let first = if jobs.is_empty() { Value::Nil } else { jobs.remove(0) };
+        let first = if jobs.is_empty() {
+            Value::Nil
+        } else {
+            jobs.remove(0)
+        };
         let is_legal = operation.outcome != history::Completion::Ok || operation.output == first;
         is_legal.then(|| jobs.into())
     }
 }
 
-const TAKEN_ONCE: CheckSpec = CheckSpec { name: "taken-once", doc: "No job is taken twice." };
+const TAKEN_ONCE: CheckSpec = CheckSpec {
+    name: "taken-once",
+    doc: "No job is taken twice.",
+};
 
 struct JobMonitor {
     taken: BTreeSet<i64>,
@@ -248,8 +304,14 @@ impl Monitor<Taken> for JobMonitor {
 pub(crate) const JOBS: Protocol = Protocol::new("jobs", "A replicated job queue.", run)
     .with_checks(concat_slices![&[TAKEN_ONCE], CHECKS])
     .with_bugs(&[
-        BugSwitch { name: "jobs/forgets-takes", doc: "Nodes do not store on disk that a job was taken." },
-        BugSwitch { name: "jobs/repeats-requests", doc: "Nodes execute a repeated request again." },
+        BugSwitch {
+            name: "jobs/forgets-takes",
+            doc: "Nodes do not store on disk that a job was taken.",
+        },
+        BugSwitch {
+            name: "jobs/repeats-requests",
+            doc: "Nodes execute a repeated request again.",
+        },
     ]);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
@@ -279,6 +341,12 @@ fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
 }
 
 fn main() -> ExitCode {
-    let doc = "A job queue. A worker takes the job with the lowest number. An empty queue returns null.";
-    atropos::cli::run(&Registry::builtin().with(JOBS).with_model("job-queue", doc, JobQueue)).into()
+    let doc =
+        "A job queue. A worker takes the job with the lowest number. An empty queue returns null.";
+    atropos::cli::run(
+        &Registry::builtin()
+            .with(JOBS)
+            .with_model("job-queue", doc, JobQueue),
+    )
+    .into()
 }

@@ -1,6 +1,8 @@
-//! A lock service with fencing tokens. Its front ends store nothing; a Raft group behind them stores the lock.
+//! A lock service with fencing tokens. Its front ends store nothing; a Raft group behind them
+//! stores the lock.
 //!
-//! The value of the lock in the Raft group is `2 * token` if the lock is free, and `2 * token + 1` if it is held.
+//! The value of the lock in the Raft group is `2 * token` if the lock is free, and `2 * token + 1`
+//! if it is held.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -18,7 +20,8 @@ use atropos::workload::OperationSchedule;
 
 const LOCK: u32 = 0;
 
-/// A Raft session executes each command once, even if the client repeats it through another front end.
+/// A Raft session executes each command once, even if the client repeats it through another front
+/// end.
 #[derive(Clone, Copy, Hash, Debug)]
 enum Request {
     OpenSession,
@@ -73,15 +76,32 @@ struct PendingCall {
 }
 
 impl FrontEnd {
-    fn call(&mut self, client: ClientId, id: RequestId, request: KvRequest, ctx: &mut Context<Self>) {
+    fn call(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: KvRequest,
+        ctx: &mut Context<Self>,
+    ) {
         self.last_call.0 += 1;
-        self.calls.insert(self.last_call, PendingCall { client, id, request, server: self.leader });
+        self.calls.insert(
+            self.last_call,
+            PendingCall {
+                client,
+                id,
+                request,
+                server: self.leader,
+            },
+        );
         self.send(self.last_call, ctx);
     }
 
-    /// All attempts of a call have the same id, so that a late response to an earlier attempt also counts.
+    /// All attempts of a call have the same id, so that a late response to an earlier attempt also
+    /// counts.
     fn send(&mut self, id: RequestId, ctx: &mut Context<Self>) {
-        let Some(call) = self.calls.get_mut(&id) else { return };
+        let Some(call) = self.calls.get_mut(&id) else {
+            return;
+        };
         call.server = self.leader;
         ctx.send(call.server, Call::Request(id, call.request));
         ctx.set_timer(id, self.config.timeout);
@@ -101,18 +121,38 @@ impl Process for FrontEnd {
     fn start(config: &FrontEndConfig, boot: Boot<Infallible>, _: &mut Context<Self>) -> Self {
         // A response to an earlier incarnation has another request id.
         let last_call = RequestId::from_lane_and_number(boot.incarnation as u32, 0);
-        FrontEnd { config: *config, leader: NodeId(0), calls: BTreeMap::new(), last_call }
+        FrontEnd {
+            config: *config,
+            leader: NodeId(0),
+            calls: BTreeMap::new(),
+            last_call,
+        }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: Request, ctx: &mut Context<Self>) {
-        // A client may repeat its request before the Raft group can respond. The pending call continues.
-        if self.calls.values().any(|call| call.client == client && call.id >= id) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: Request,
+        ctx: &mut Context<Self>,
+    ) {
+        // A client may repeat its request before the Raft group can respond. The pending call
+        // continues.
+        if self
+            .calls
+            .values()
+            .any(|call| call.client == client && call.id >= id)
+        {
             return;
         }
         self.calls.retain(|_, call| call.client != client);
         let (session, sequence, op) = match request {
             Request::OpenSession => return self.call(client, id, KvRequest::OpenSession, ctx),
-            Request::Acquire { session, sequence, expected } => {
+            Request::Acquire {
+                session,
+                sequence,
+                expected,
+            } => {
                 let value = expected.map_or(1, |free| free + 3);
                 (
                     session,
@@ -120,27 +160,61 @@ impl Process for FrontEnd {
                     match expected {
                         None => KvOp::Create { key: LOCK, value },
                         Some(_) if self.config.ignores_holder => KvOp::Write { key: LOCK, value },
-                        Some(free) => KvOp::Cas { key: LOCK, old: free, new: value },
+                        Some(free) => KvOp::Cas {
+                            key: LOCK,
+                            old: free,
+                            new: value,
+                        },
                     },
                 )
             }
-            Request::Release { session, sequence, token } => {
-                (session, sequence, KvOp::Cas { key: LOCK, old: 2 * token + 1, new: 2 * token })
-            }
+            Request::Release {
+                session,
+                sequence,
+                token,
+            } => (
+                session,
+                sequence,
+                KvOp::Cas {
+                    key: LOCK,
+                    old: 2 * token + 1,
+                    new: 2 * token,
+                },
+            ),
         };
-        self.call(client, id, KvRequest::Propose(KvCommand { session, sequence, op }), ctx);
+        self.call(
+            client,
+            id,
+            KvRequest::Propose(KvCommand {
+                session,
+                sequence,
+                op,
+            }),
+            ctx,
+        );
     }
 
     fn on_timer(&mut self, call: RequestId, ctx: &mut Context<Self>) {
-        if self.calls.get(&call).is_some_and(|pending| pending.server == self.leader) {
+        if self
+            .calls
+            .get(&call)
+            .is_some_and(|pending| pending.server == self.leader)
+        {
             self.leader = NodeId((self.leader.0 + 1) % self.config.servers);
         }
         self.send(call, ctx);
     }
 
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
-        let Call::Response(call, response) = message else { return };
-        let Some(&PendingCall { client, id, server, .. }) = self.calls.get(&call) else { return };
+        let Call::Response(call, response) = message else {
+            return;
+        };
+        let Some(&PendingCall {
+            client, id, server, ..
+        }) = self.calls.get(&call)
+        else {
+            return;
+        };
         let response = match response {
             KvResponse::NotLeader { leader } => {
                 // Without the id of another server, the front end waits for the timer.
@@ -190,13 +264,19 @@ impl Worker {
     fn send(&mut self, ctx: &mut ClientContext<FrontEnd>) {
         let request = match (self.session, self.lock) {
             (None, _) => Request::OpenSession,
-            (Some(session), Some(held)) if self.is_holder => {
-                Request::Release { session, sequence: self.sequence, token: held / 2 }
-            }
+            (Some(session), Some(held)) if self.is_holder => Request::Release {
+                session,
+                sequence: self.sequence,
+                token: held / 2,
+            },
             // If another client holds the lock, this client expects that the lock becomes free.
             (Some(session), lock) => {
                 let expected = lock.map(|value| value / 2 * 2);
-                Request::Acquire { session, sequence: self.sequence, expected }
+                Request::Acquire {
+                    session,
+                    sequence: self.sequence,
+                    expected,
+                }
             }
         };
         ctx.send(self.node, self.id, request);
@@ -205,9 +285,19 @@ impl Worker {
 
     fn record(&self, kind: Kind, ctx: &mut ClientContext<FrontEnd>) {
         let f = Function::parse(if self.is_holder { "release" } else { "acquire" });
-        let token = self.lock.filter(|_| kind == Kind::Ok && !self.is_holder).map(|value| value / 2);
+        let token = self
+            .lock
+            .filter(|_| kind == Kind::Ok && !self.is_holder)
+            .map(|value| value / 2);
         let value = token.map_or(Value::Nil, Value::Int);
-        ctx.record(Event { process: ctx.id().0.into(), kind, f, key: None, value, time: Some(ctx.now()) });
+        ctx.record(Event {
+            process: ctx.id().0.into(),
+            kind,
+            f,
+            key: None,
+            value,
+            time: Some(ctx.now()),
+        });
     }
 }
 
@@ -260,36 +350,65 @@ impl Client<FrontEnd> for Worker {
         }
         self.is_waiting = false;
         ctx.cancel_timer(RETRY);
-        let pause = self.schedule.next_interarrival_time(ctx.now(), &mut ctx.workload());
+        let pause = self
+            .schedule
+            .next_interarrival_time(ctx.now(), &mut ctx.workload());
         ctx.set_timer(NEXT, pause);
     }
 }
 
-pub(crate) const LOCKS: Protocol =
-    Protocol::new("locks", "A lock service with front ends and a Raft group.", run)
-        .with_keys(&[
-            Key::new("front-end", KeyKind::NodesOfRole, "Number of front ends, which serve the clients.")
-                .with_default("2"),
-            Key::new("server", KeyKind::NodesOfRole, "Number of servers, which form a Raft group.")
-                .with_default("3"),
-        ])
-        .with_checks(concat_slices![LogMonitors::CHECKS, CHECKS])
-        .with_bugs(&[BugSwitch {
-            name: "locks/ignores-holder",
-            doc: "A front end gives the lock to a client without a check that the lock is free.",
-        }]);
+pub(crate) const LOCKS: Protocol = Protocol::new(
+    "locks",
+    "A lock service with front ends and a Raft group.",
+    run,
+)
+.with_keys(&[
+    Key::new(
+        "front-end",
+        KeyKind::NodesOfRole,
+        "Number of front ends, which serve the clients.",
+    )
+    .with_default("2"),
+    Key::new(
+        "server",
+        KeyKind::NodesOfRole,
+        "Number of servers, which form a Raft group.",
+    )
+    .with_default("3"),
+])
+.with_checks(concat_slices![LogMonitors::CHECKS, CHECKS])
+.with_bugs(&[BugSwitch {
+    name: "locks/ignores-holder",
+    doc: "A front end gives the lock to a client without a check that the lock is free.",
+}]);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let count = |role: &str| scenario.protocol_settings.count(role).expect("the key has a default") as u32;
+    let count = |role: &str| {
+        scenario
+            .protocol_settings
+            .count(role)
+            .expect("the key has a default") as u32
+    };
     let (front_ends, servers) = (count("front-end"), count("server"));
     let ignores_holder = scenario.has_bug("locks/ignores-holder");
     let timeout = scenario.estimate_slow_round_trip() * 4;
-    let config = FrontEndConfig { servers, timeout, ignores_holder };
-    let front_end = RoleConfig { name: "front ends", nodes: front_ends, config };
+    let config = FrontEndConfig {
+        servers,
+        timeout,
+        ignores_holder,
+    };
+    let front_end = RoleConfig {
+        name: "front ends",
+        nodes: front_ends,
+        config,
+    };
     let server = RoleConfig {
         name: "servers",
         nodes: servers,
-        config: RaftConfig { max_sessions: 1_000_000, ..RaftConfig::with_node_count(servers) },
+        config: RaftConfig {
+            max_sessions: 1_000_000,
+            ..RaftConfig::with_node_count(servers)
+        },
     };
     let worker = |client: u32| {
         FirstRoleClient(Worker {
@@ -328,12 +447,22 @@ mod tests {
     fn repeated_requests_do_not_cancel_pending_calls() {
         let text = "protocol = 'locks'\nduration = '3s'\nnetwork.latency = '5ms'\n\
                     clients = { count = 3, retry = '5ms' }";
-        let source = Source { path: "locks.toml", name: "locks".to_owned(), text: text.as_bytes() };
+        let source = Source {
+            path: "locks.toml",
+            name: "locks".to_owned(),
+            text: text.as_bytes(),
+        };
         let registry = Registry::builtin().with(LOCKS);
-        let scenario = read(source, &registry.specs()).unwrap_or_else(|problems| panic!("{problems}"));
+        let scenario =
+            read(source, &registry.specs()).unwrap_or_else(|problems| panic!("{problems}"));
         let outcome = registry.run(&scenario, Seed(1), &mut ());
         for kind in [Kind::Ok, Kind::Fail] {
-            let count = outcome.history.events.iter().filter(|event| event.kind == kind).count();
+            let count = outcome
+                .history
+                .events
+                .iter()
+                .filter(|event| event.kind == kind)
+                .count();
             assert!(count >= 20, "{count} operations ended with {kind:?}");
         }
     }

@@ -26,14 +26,30 @@ impl Process for Node {
             registers.execute(request);
         }
         let next = NodeId((ctx.id().0 + 1) % scenario.nodes);
-        Node { next, responds_early: scenario.has_bug("register/responds-early"), registers }
+        Node {
+            next,
+            responds_early: scenario.has_bug("register/responds-early"),
+            registers,
+        }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, operation: Operation, ctx: &mut Context<Self>) {
-        let request = ClientRequest { client, id, operation };
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        operation: Operation,
+        ctx: &mut Context<Self>,
+    ) {
+        let request = ClientRequest {
+            client,
+            id,
+            operation,
+        };
         match operation {
             _ if ctx.id() != PRIMARY => ctx.reply(client, id, Reply::Elsewhere(Some(PRIMARY))),
-            Operation::Read { .. } => ctx.reply(client, id, Reply::Done(self.registers.execute(request))),
+            Operation::Read { .. } => {
+                ctx.reply(client, id, Reply::Done(self.registers.execute(request)))
+            }
             _ => ctx.send(self.next, request),
         }
     }
@@ -53,14 +69,20 @@ impl Process for Node {
 }
 
 pub(crate) const REGISTER: Protocol =
-    Protocol::new("register", "A register on a primary and its backups.", run).with_bugs(&[BugSwitch {
-        name: "register/responds-early",
-        doc: "Backups respond to clients before the primary has the write.",
-    }]);
+    Protocol::new("register", "A register on a primary and its backups.", run).with_bugs(&[
+        BugSwitch {
+            name: "register/responds-early",
+            doc: "Backups respond to clients before the primary has the write.",
+        },
+    ]);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     Simulation::<Node, _, _>::new(scenario.clone())
-        .with_clients(ServiceClient::all(DirectService, &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            DirectService,
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .with_quorum(scenario.nodes as usize)
         .run(scenario, seed, watcher)
 }

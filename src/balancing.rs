@@ -1,7 +1,7 @@
 //! Chooses the server for each request.
 //!
-//! A [`Balancer`] knows only its own requests: how many are outstanding at each server, and how long the
-//! responses took. Health checks, weights and loads that servers report are not modelled.
+//! A [`Balancer`] knows only its own requests: how many are outstanding at each server, and how
+//! long the responses took. Health checks, weights and loads that servers report are not modelled.
 //!
 //! ```
 //! use atropos::balancing::{Balancer, BalancingPolicy, BalancingSettings};
@@ -32,10 +32,11 @@ choices! {
         Hash = "hash",
         /// The server with the fewest outstanding requests, like HAProxy's `leastconn`.
         FewestOutstanding = "fewest-outstanding",
-        /// Of two random servers, the one with fewer outstanding requests, like Envoy's least request.
+        /// Of two random servers, the one with fewer outstanding requests, like Envoy's least
+        /// request.
         TwoChoices = "two-choices",
-        /// Of two random servers, the one with the lower product of recent latency and outstanding requests,
-        /// like Finagle's peak EWMA.
+        /// Of two random servers, the one with the lower product of recent latency and outstanding
+        /// requests, like Finagle's peak EWMA.
         PeakEwma = "peak-ewma",
     }
 }
@@ -47,7 +48,8 @@ pub struct BalancingSettings {
     pub policy: BalancingPolicy,
     /// In this time, the weight of a measured latency falls to 1/e.
     pub decay: SimDuration,
-    /// If the interval is above zero, choices use a copy of the metrics that is renewed at this interval.
+    /// If the interval is above zero, choices use a copy of the metrics that is renewed at this
+    /// interval.
     pub refresh_interval: SimDuration,
 }
 
@@ -57,7 +59,11 @@ impl BalancingSettings {
 
     /// Returns settings with current metrics.
     pub const fn new(policy: BalancingPolicy) -> Self {
-        BalancingSettings { policy, decay: Self::DEFAULT_DECAY, refresh_interval: SimDuration::ZERO }
+        BalancingSettings {
+            policy,
+            decay: Self::DEFAULT_DECAY,
+            refresh_interval: SimDuration::ZERO,
+        }
     }
 }
 
@@ -94,10 +100,16 @@ const UNKNOWN_LATENCY_NS: f64 = 1e13;
 
 impl Balancer {
     pub const fn new(settings: BalancingSettings) -> Self {
-        Balancer { settings, servers: Vec::new(), requests: 0, refreshed_at: SimTime::ZERO }
+        Balancer {
+            settings,
+            servers: Vec::new(),
+            requests: 0,
+            refreshed_at: SimTime::ZERO,
+        }
     }
 
-    /// Chooses one of `candidates` for a request with the given key, and counts the request as outstanding.
+    /// Chooses one of `candidates` for a request with the given key, and counts the request as
+    /// outstanding.
     ///
     /// # Panics
     /// The function panics if there is no candidate.
@@ -108,32 +120,48 @@ impl Balancer {
         now: SimTime,
         draws: &mut impl Draw,
     ) -> BalancedRequest {
-        let last = candidates.iter().max().expect("a request needs a candidate");
-        self.servers.resize(self.servers.len().max(last.index() + 1), ServerMetrics::default());
+        let last = candidates
+            .iter()
+            .max()
+            .expect("a request needs a candidate");
+        self.servers.resize(
+            self.servers.len().max(last.index() + 1),
+            ServerMetrics::default(),
+        );
         self.refresh_loads_if_due(now);
         let count = candidates.len() as u64;
         let server = match self.settings.policy {
             BalancingPolicy::Random => candidates[draws.below(count) as usize],
-            // With the same candidates each time, the least recently used server is the next one in turn.
-            BalancingPolicy::RoundRobin => {
-                choose_lowest(candidates, draws.next_u64(), |node| self.servers[node.index()].latest_request)
-            }
+            // With the same candidates each time, the least recently used server is the next one in
+            // turn.
+            BalancingPolicy::RoundRobin => choose_lowest(candidates, draws.next_u64(), |node| {
+                self.servers[node.index()].latest_request
+            }),
             // Rendezvous hashing: if a server is no candidate, only its own keys go elsewhere.
             BalancingPolicy::Hash => choose_lowest(candidates, mix_bits(!key), |_| 0),
             BalancingPolicy::FewestOutstanding => {
-                choose_lowest(candidates, draws.next_u64(), |node| self.look_up_load(node, now))
+                choose_lowest(candidates, draws.next_u64(), |node| {
+                    self.look_up_load(node, now)
+                })
             }
             BalancingPolicy::TwoChoices | BalancingPolicy::PeakEwma => {
                 let first = draws.below(count);
                 let second = (first + 1 + draws.below((count - 1).max(1))) % count;
                 let [first, second] = [first, second].map(|at| candidates[at as usize]);
-                if self.look_up_load(second, now) < self.look_up_load(first, now) { second } else { first }
+                if self.look_up_load(second, now) < self.look_up_load(first, now) {
+                    second
+                } else {
+                    first
+                }
             }
         };
         self.requests += 1;
         let metrics = &mut self.servers[server.index()];
         (metrics.outstanding, metrics.latest_request) = (metrics.outstanding + 1, self.requests);
-        BalancedRequest { server, sent_at: now }
+        BalancedRequest {
+            server,
+            sent_at: now,
+        }
     }
 
     /// Call this function when the response arrives, or when the request times out.
@@ -149,7 +177,9 @@ impl Balancer {
     fn refresh_loads_if_due(&mut self, now: SimTime) {
         let interval = self.settings.refresh_interval;
         // A clock that was set back must not prevent refreshes.
-        if !interval.is_zero() && (now < self.refreshed_at || now.since(self.refreshed_at) >= interval) {
+        if !interval.is_zero()
+            && (now < self.refreshed_at || now.since(self.refreshed_at) >= interval)
+        {
             self.refreshed_at = now;
             for metrics in &mut self.servers {
                 metrics.old_load = metrics.calculate_load(self.settings, now);
@@ -158,9 +188,15 @@ impl Balancer {
     }
 
     fn look_up_load(&mut self, node: NodeId, now: SimTime) -> u64 {
-        let (metrics, is_current) =
-            (&mut self.servers[node.index()], self.settings.refresh_interval.is_zero());
-        if is_current { metrics.calculate_load(self.settings, now) } else { metrics.old_load }
+        let (metrics, is_current) = (
+            &mut self.servers[node.index()],
+            self.settings.refresh_interval.is_zero(),
+        );
+        if is_current {
+            metrics.calculate_load(self.settings, now)
+        } else {
+            metrics.old_load
+        }
     }
 }
 
@@ -169,26 +205,46 @@ impl ServerMetrics {
         if settings.policy != BalancingPolicy::PeakEwma {
             return u64::from(self.outstanding);
         }
-        // As in Finagle, each load calculation counts as a latency of 0, so that a server without requests is tried again.
+        // As in Finagle, each load calculation counts as a latency of 0, so that a server without
+        // requests is tried again.
         self.add_latency(SimDuration::ZERO, now, settings.decay);
         let is_unknown = self.latency_ns == 0.0 && self.outstanding > 0;
-        let latency = if is_unknown { UNKNOWN_LATENCY_NS } else { self.latency_ns };
+        let latency = if is_unknown {
+            UNKNOWN_LATENCY_NS
+        } else {
+            self.latency_ns
+        };
         (latency * f64::from(self.outstanding + 1)) as u64
     }
 
-    /// A higher latency replaces the average at once. A lower latency gains weight with the time that has passed.
+    /// A higher latency replaces the average at once. A lower latency gains weight with the time
+    /// that has passed.
     fn add_latency(&mut self, latency: SimDuration, now: SimTime, decay: SimDuration) {
         let latency = latency.as_ns() as f64;
-        let weight = libm::exp(-(now.since(self.measured_at).as_ns() as f64) / decay.as_ns() as f64);
+        let weight =
+            libm::exp(-(now.since(self.measured_at).as_ns() as f64) / decay.as_ns() as f64);
         self.latency_ns = latency.max(self.latency_ns * weight + latency * (1.0 - weight));
         self.measured_at = now;
     }
 }
 
 /// Among candidates with equal loads, `tie_breaker` selects each one with the same probability.
-fn choose_lowest(candidates: &[NodeId], tie_breaker: u64, mut load: impl FnMut(NodeId) -> u64) -> NodeId {
-    let rank = |node: &NodeId| (load(*node), mix_bits(tie_breaker ^ mix_bits(u64::from(node.0) + 1)));
-    candidates.iter().copied().min_by_key(rank).expect("a request needs a candidate")
+fn choose_lowest(
+    candidates: &[NodeId],
+    tie_breaker: u64,
+    mut load: impl FnMut(NodeId) -> u64,
+) -> NodeId {
+    let rank = |node: &NodeId| {
+        (
+            load(*node),
+            mix_bits(tie_breaker ^ mix_bits(u64::from(node.0) + 1)),
+        )
+    };
+    candidates
+        .iter()
+        .copied()
+        .min_by_key(rank)
+        .expect("a request needs a candidate")
 }
 
 #[cfg(test)]
@@ -202,11 +258,15 @@ mod tests {
 
     impl TestBalancer {
         fn new(settings: BalancingSettings) -> Self {
-            TestBalancer(Balancer::new(settings), RandomStream::new(Seed(1), RandomStreamId::Node(NodeId(0))))
+            TestBalancer(
+                Balancer::new(settings),
+                RandomStream::new(Seed(1), RandomStreamId::Node(NodeId(0))),
+            )
         }
 
         fn start(&mut self, servers: &[NodeId], key: u64, ms: u64) -> BalancedRequest {
-            self.0.start_request(servers, key, time_from_ms(ms), &mut self.1)
+            self.0
+                .start_request(servers, key, time_from_ms(ms), &mut self.1)
         }
 
         /// Counts the requests that each server gets if all responses are immediate.
@@ -233,15 +293,22 @@ mod tests {
     fn every_policy_spreads_requests_over_idle_servers() {
         for policy in BalancingPolicy::ALL {
             let counts = create_balancer(policy).count_requests(0);
-            assert!(counts.iter().all(|count| (75..=125).contains(count)), "{policy}: {counts:?}");
-            assert_eq!(create_balancer(policy).start(&[NodeId(5)], 0, 0).server, NodeId(5));
+            assert!(
+                counts.iter().all(|count| (75..=125).contains(count)),
+                "{policy}: {counts:?}"
+            );
+            assert_eq!(
+                create_balancer(policy).start(&[NodeId(5)], 0, 0).server,
+                NodeId(5)
+            );
         }
     }
 
     #[test]
     fn round_robin_repeats_its_order() {
         let mut balancer = create_balancer(BalancingPolicy::RoundRobin);
-        let mut rounds = [[(); 3]; 2].map(|round| round.map(|()| balancer.start(&SERVERS, 0, 0).server));
+        let mut rounds =
+            [[(); 3]; 2].map(|round| round.map(|()| balancer.start(&SERVERS, 0, 0).server));
         assert_eq!(rounds[0], rounds[1]);
         rounds[0].sort();
         assert_eq!(rounds[0], SERVERS);
@@ -274,16 +341,24 @@ mod tests {
         metrics.add_latency(SimDuration::from_ms(100), time_from_ms(0), decay);
         metrics.outstanding = 1;
         let settings = BalancingSettings::new(BalancingPolicy::PeakEwma);
-        assert_eq!(metrics.calculate_load(settings, time_from_ms(0)), 200_000_000);
+        assert_eq!(
+            metrics.calculate_load(settings, time_from_ms(0)),
+            200_000_000
+        );
         // After the decay time, the load is 2 × 100 ms / e.
-        assert_eq!(metrics.calculate_load(settings, time_from_ms(10_000)), 73_575_888);
+        assert_eq!(
+            metrics.calculate_load(settings, time_from_ms(10_000)),
+            73_575_888
+        );
     }
 
     #[test]
     fn old_metrics_send_all_requests_to_one_server() {
         let current = BalancingSettings::new(BalancingPolicy::FewestOutstanding);
-        let mut balancer =
-            TestBalancer::new(BalancingSettings { refresh_interval: SimDuration::from_ms(100), ..current });
+        let mut balancer = TestBalancer::new(BalancingSettings {
+            refresh_interval: SimDuration::from_ms(100),
+            ..current
+        });
         balancer.start(&SERVERS[..1], 0, 0);
         balancer.start(&SERVERS[2..], 0, 0);
         assert!((100..200).all(|ms| balancer.start(&SERVERS, 0, ms).server == NodeId(1)));

@@ -1,6 +1,6 @@
-//! Contains deprecated types and functions. A program that uses a deprecated name compiles with a warning.
-//! The modules that defined these names still export them. Some old names of enums are re-exports without a
-//! warning, because `use Effect::*` does not compile for a type alias.
+//! Contains deprecated types and functions. A program that uses a deprecated name compiles with a
+//! warning. The modules that defined these names still export them. Some old names of enums are
+//! re-exports without a warning, because `use Effect::*` does not compile for a type alias.
 
 use crate::base::{Probability, Seed, SimDuration};
 use crate::check::{Budget, CheckInput, ConsistencyReport, Level, LevelResult, ModelName, Report};
@@ -105,7 +105,8 @@ pub struct Setup<P: Process, C, M> {
     pub patience: SimDuration,
 }
 
-/// Unlike `Simulation::run`, gives a run no extra time, so that callers get the same list of checks as before.
+/// Unlike `Simulation::run`, gives a run no extra time, so that callers get the same list of checks
+/// as before.
 #[deprecated(note = "use `Simulation::run`")]
 #[expect(deprecated, reason = "`Setup` is deprecated, too")]
 pub fn simulate<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
@@ -114,10 +115,23 @@ pub fn simulate<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     setup: Setup<P, C, M>,
     watcher: &mut dyn Watcher,
 ) -> Outcome {
-    let Setup { config, clients, monitor, model, admin, damaged_most, quorum, patience } = setup;
-    let simulation =
-        Simulation::new(config).with_clients(clients).with_monitor(monitor).with_model_name(model);
-    let simulation = simulation.with_admin_commands(admin).with_max_damaged_disks(damaged_most);
+    let Setup {
+        config,
+        clients,
+        monitor,
+        model,
+        admin,
+        damaged_most,
+        quorum,
+        patience,
+    } = setup;
+    let simulation = Simulation::new(config)
+        .with_clients(clients)
+        .with_monitor(monitor)
+        .with_model_name(model);
+    let simulation = simulation
+        .with_admin_commands(admin)
+        .with_max_damaged_disks(damaged_most);
     simulation
         .with_quorum(quorum)
         .with_recovery_time(patience)

@@ -1,7 +1,8 @@
 //! **atropos**, a deterministic simulator of distributed systems: same seed, same fate.
 //!
-//! The simulator runs a replication protocol and injects crashes, partitions and disk faults. After the run,
-//! atropos searches for violations of consistency. The seed of a failed run reproduces the failure exactly.
+//! The simulator runs a replication protocol and injects crashes, partitions and disk faults. After
+//! the run, atropos searches for violations of consistency. The seed of a failed run reproduces the
+//! failure exactly.
 //!
 //! # Run a scenario
 //!
@@ -23,8 +24,8 @@
 //!
 //! # Test your own protocol
 //!
-//! The following register runs on a single node. With the planted bug, the node responds before the value is
-//! on the disk, so a crash can lose acknowledged writes:
+//! The following register runs on a single node. With the planted bug, the node responds before the
+//! value is on the disk, so a crash can lose acknowledged writes:
 //!
 //! ```
 //! use atropos::{check::Verdict, prelude::*, scenario::{Source, read}};
@@ -84,16 +85,18 @@
 //! ```
 //!
 //! The macro [`settings!`] declares settings of a protocol.
-//! [`Protocol::with_keys`](registry::Protocol::with_keys) adds these settings to the scenario table that has
-//! the protocol's name.
+//! [`Protocol::with_keys`](registry::Protocol::with_keys) adds these settings to the scenario table
+//! that has the protocol's name.
 //!
 //! A program that calls `atropos::cli::run(&registry)` in `main` has all commands of atropos.
-//! `docs/own-protocol.md` explains the command `atropos new --protocol`, which creates such a program.
+//! `docs/own-protocol.md` explains the command `atropos new --protocol`, which creates such a
+//! program.
 //!
 //! # Simulate without scenarios
 //!
-//! Implement [`process::Process`] for the nodes and run them in an [`engine::World`]. For clients, implement
-//! [`process::Client`], or use [`workload::ServiceClient`] and implement only the requests.
+//! Implement [`process::Process`] for the nodes and run them in an [`engine::World`]. For clients,
+//! implement [`process::Client`], or use [`workload::ServiceClient`] and implement only the
+//! requests.
 //!
 //! ```
 //! use atropos::base::{ClientId, NodeId, Seed, SimDuration, SimTime};

@@ -1,11 +1,14 @@
 //! The names that most protocols need: `use atropos::prelude::*;`
 
 pub use crate::base::keys::{BugSwitch, CheckSpec, Key, KeyKind};
-pub use crate::base::{ClientId, DiskError, Draw, JournalId, NodeId, Seed, SimDuration, SimTime, Ticket};
+pub use crate::base::{
+    ClientId, DiskError, Draw, JournalId, NodeId, Seed, SimDuration, SimTime, Ticket,
+};
 pub use crate::check::{Effect, Model, ModelName};
 pub use crate::monitor::{Evidence, Monitor, Observations, Violations};
 pub use crate::process::{
-    Boot, Client, ClientContext, ClientTimer, Context, FinalState, Lineage, Payload, Process, RequestId,
+    Boot, Client, ClientContext, ClientTimer, Context, FinalState, Lineage, Payload, Process,
+    RequestId,
 };
 pub use crate::registry::{Protocol, Registry};
 pub use crate::run::{Outcome, Simulation, Watcher};

@@ -21,7 +21,10 @@ pub struct Registry {
 impl Registry {
     /// Returns the protocols that are part of atropos.
     pub fn builtin() -> Self {
-        Registry { protocols: PROTOCOLS.to_vec(), models: Vec::new() }
+        Registry {
+            protocols: PROTOCOLS.to_vec(),
+            models: Vec::new(),
+        }
     }
 
     /// Adds `protocol`.
@@ -35,8 +38,14 @@ impl Registry {
         let is_known = self.protocols.iter().any(|other| other.spec.name == name);
         assert!(!is_known, "two protocols have the name `{name}`");
         let is_reserved = sections::is_reserved_name(name, &[]);
-        assert!(!is_reserved, "scenarios have a key or section `{name}`, so no protocol can have this name");
-        assert_eq!(section.name, name, "the table of a protocol has the name of the protocol");
+        assert!(
+            !is_reserved,
+            "scenarios have a key or section `{name}`, so no protocol can have this name"
+        );
+        assert_eq!(
+            section.name, name,
+            "the table of a protocol has the name of the protocol"
+        );
         check_declared_names(&protocol.spec);
         self.protocols.push(protocol);
         self
@@ -50,26 +59,39 @@ impl Registry {
     #[must_use]
     #[track_caller]
     pub fn with_model(mut self, name: &'static str, doc: &'static str, model: impl Model) -> Self {
-        let is_known = ModelName::parse(name).is_ok() || self.models.iter().any(|other| other.name == name);
+        let is_known =
+            ModelName::parse(name).is_ok() || self.models.iter().any(|other| other.name == name);
         assert!(!is_known, "two models have the name `{name}`");
-        self.models.push(NamedModel { name, doc, model: SelectedModel::new(model) });
+        self.models.push(NamedModel {
+            name,
+            doc,
+            model: SelectedModel::new(model),
+        });
         self
     }
 
     /// Returns the specification of each protocol for the scenario reader.
     pub fn specs(&self) -> Vec<ProtocolSpec> {
-        self.protocols.iter().map(|protocol| protocol.spec).collect()
+        self.protocols
+            .iter()
+            .map(|protocol| protocol.spec)
+            .collect()
     }
 
-    /// Runs `scenario` with `seed`. With swarm testing, the seed also determines the faults and settings.
-    /// A check that the protocol declares and no monitor reports is `unknown`.
+    /// Runs `scenario` with `seed`. With swarm testing, the seed also determines the faults and
+    /// settings. A check that the protocol declares and no monitor reports is `unknown`.
     ///
     /// # Panics
     /// The function panics if no protocol has the name `scenario.protocol`.
     pub fn run(&self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-        let protocol = self.protocols.iter().find(|protocol| protocol.spec.name == scenario.protocol);
+        let protocol = self
+            .protocols
+            .iter()
+            .find(|protocol| protocol.spec.name == scenario.protocol);
         let protocol = protocol.unwrap_or_else(|| panic!("no protocol `{}`", scenario.protocol));
-        require_checks(protocol.spec.checks, || (protocol.run)(&unfold(scenario, seed), seed, watcher))
+        require_checks(protocol.spec.checks, || {
+            (protocol.run)(&unfold(scenario, seed), seed, watcher)
+        })
     }
 }
 
@@ -77,18 +99,36 @@ impl Registry {
 fn check_declared_names(spec: &ProtocolSpec) {
     use ScenarioItem::{Bug, Check, Command, Moment};
     let protocol = spec.name;
-    let is_valid = protocol.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
-    assert!(is_valid, "the name of a protocol has only letters, digits, `-` and `_`, found `{protocol}`");
+    let is_valid = protocol
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    assert!(
+        is_valid,
+        "the name of a protocol has only letters, digits, `-` and `_`, found `{protocol}`"
+    );
     for BugSwitch { name, .. } in spec.bugs {
-        let has_prefix = name.split_once('/').is_some_and(|(prefix, _)| prefix == protocol);
-        assert!(has_prefix, "the bug `{name}` needs a name that begins with `{protocol}/`");
+        let has_prefix = name
+            .split_once('/')
+            .is_some_and(|(prefix, _)| prefix == protocol);
+        assert!(
+            has_prefix,
+            "the bug `{name}` needs a name that begins with `{protocol}/`"
+        );
     }
-    let keys = ("key", spec.section.keys.iter().map(|key| key.name).collect());
-    let others = [Bug, Check, Command, Moment].map(|item| (item.name(), list_valid_names(item, &[*spec])));
+    let keys = (
+        "key",
+        spec.section.keys.iter().map(|key| key.name).collect(),
+    );
+    let others =
+        [Bug, Check, Command, Moment].map(|item| (item.name(), list_valid_names(item, &[*spec])));
     for (item, mut names) in [keys].into_iter().chain(others) {
         names.sort_unstable();
         for pair in names.windows(2) {
-            assert!(pair[0] != pair[1], "`{protocol}` has two {item}s with the name `{}`", pair[0]);
+            assert!(
+                pair[0] != pair[1],
+                "`{protocol}` has two {item}s with the name `{}`",
+                pair[0]
+            );
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Allocations of the engine: none for an event in steady state, at most one for an operation of Raft, and at
-//! most 512 bytes for an idle node.
+//! Allocations of the engine: none for an event in steady state, at most one for an operation of
+//! Raft, and at most 512 bytes for an idle node.
 
 #[path = "../benches/workloads/mod.rs"]
 #[allow(dead_code, reason = "some of it is for the benchmarks alone")]
@@ -20,11 +20,18 @@ fn in_steady_state<P: Process>(mut world: World<P>, events: u64) -> u64 {
 #[test]
 fn events_do_not_allocate_in_steady_state() {
     assert_eq!(in_steady_state(ping_pong::world(), 10_000), 0, "ping-pong");
-    assert_eq!(in_steady_state(heartbeats::world(), 10_000), 0, "heartbeats");
+    assert_eq!(
+        in_steady_state(heartbeats::world(), 10_000),
+        0,
+        "heartbeats"
+    );
     // Arrays of timers still grow occasionally, when a node has more timers than ever before.
     for nodes in [5, 100, 300] {
         let grown = in_steady_state(gossip::world_of(nodes, 1), 1_000_000);
-        assert!(grown <= 20, "gossip among {nodes}: {grown} allocations in a million events");
+        assert!(
+            grown <= 20,
+            "gossip among {nodes}: {grown} allocations in a million events"
+        );
     }
 }
 
@@ -34,10 +41,14 @@ fn raft_operation_allocates_at_most_once() {
         let mut world = raft::world(nodes);
         let mut historian = raft::Historian::default();
         let end = world.now() + SimDuration::from_secs(2);
-        let allocations = measure(|| assert!(world.run_until(end, u64::MAX, &mut historian))).count_total;
+        let allocations =
+            measure(|| assert!(world.run_until(end, u64::MAX, &mut historian))).count_total;
         let operations = historian.recorder.counts().ok;
         assert!(operations > 1_000);
-        assert!(allocations <= operations, "{nodes} nodes: {allocations} for {operations} operations");
+        assert!(
+            allocations <= operations,
+            "{nodes} nodes: {allocations} for {operations} operations"
+        );
     }
 }
 

@@ -1,4 +1,5 @@
-//! The ArangoDB cluster: the effect of each fault, the work of operators, and the tables of the documentation.
+//! The ArangoDB cluster: the effect of each fault, the work of operators, and the tables of the
+//! documentation.
 //!
 //! `ATROPOS_BLESS=1 cargo test --test arangodb -- --ignored` rewrites the tables.
 
@@ -26,8 +27,9 @@ enum Anomaly {
     LostWrites,
 }
 
-/// Each scenario, the range of its longest time without a write in seconds, and what clients must see. The
-/// ranges follow from the timers. Clients pause at random, so up to 2 s pass without a write even without faults.
+/// Each scenario, the range of its longest time without a write in seconds, and what clients must
+/// see. The ranges follow from the timers. Clients pause at random, so up to 2 s pass without a
+/// write even without faults.
 const FAULTS: &[(&str, Range<u64>, Anomaly)] = &[
     ("one-shard", 0..2, Anomaly::None),
     ("coordinator-crashes", 0..2, Anomaly::None),
@@ -56,17 +58,33 @@ const FAULTS: &[(&str, Range<u64>, Anomaly)] = &[
     ("async-disk-lost", 2..4, Anomaly::LostWrites),
 ];
 
-const DEPLOYMENTS: [&str; 3] =
-    ["deployment-usual", "deployment-more-dbservers", "deployment-app-coordinators"];
+const DEPLOYMENTS: [&str; 3] = [
+    "deployment-usual",
+    "deployment-more-dbservers",
+    "deployment-app-coordinators",
+];
 
 /// Every run must have the verdict that the scenario expects, by default `valid`.
 fn run_seeds(name: &str, seeds: u64) -> Vec<Outcome> {
     let scenario = shipped::scenario(&format!("arangodb/{name}"), &[]);
-    let expected = if scenario.expect.is_some() { Verdict::Invalid } else { Verdict::Valid };
+    let expected = if scenario.expect.is_some() {
+        Verdict::Invalid
+    } else {
+        Verdict::Valid
+    };
     let run = |seed| {
         let outcome = registry::run(&scenario, Seed(seed), &mut ());
-        assert_eq!(outcome.verdict, expected, "{name}, seed {seed}: {:?}", outcome.checks);
-        assert!(outcome.violation().is_none_or(|check| check.name == "durability"), "{name}, seed {seed}");
+        assert_eq!(
+            outcome.verdict, expected,
+            "{name}, seed {seed}: {:?}",
+            outcome.checks
+        );
+        assert!(
+            outcome
+                .violation()
+                .is_none_or(|check| check.name == "durability"),
+            "{name}, seed {seed}"
+        );
         assert!(outcome.operations.ok > 100, "{name}, seed {seed}");
         outcome
     };
@@ -74,14 +92,23 @@ fn run_seeds(name: &str, seeds: u64) -> Vec<Outcome> {
 }
 
 fn read_counter(outcome: &Outcome, name: &str) -> u64 {
-    outcome.protocol_counters.iter().find(|(known, _)| *known == name).unwrap().1
+    outcome
+        .protocol_counters
+        .iter()
+        .find(|(known, _)| *known == name)
+        .unwrap()
+        .1
 }
 
 /// Returns the minimum, the median and the maximum.
 fn summarise(outcomes: &[Outcome], measure: impl Fn(&Outcome) -> Option<u64>) -> Option<[u64; 3]> {
     let mut values: Vec<u64> = outcomes.iter().map(measure).collect::<Option<_>>()?;
     values.sort_unstable();
-    Some([values[0], values[values.len() / 2], values[values.len() - 1]])
+    Some([
+        values[0],
+        values[values.len() / 2],
+        values[values.len() - 1],
+    ])
 }
 
 fn summarise_counter(outcomes: &[Outcome], name: &str) -> [u64; 3] {
@@ -89,23 +116,48 @@ fn summarise_counter(outcomes: &[Outcome], name: &str) -> [u64; 3] {
 }
 
 fn format_counts(counts: [u64; 3]) -> String {
-    if counts[0] == counts[2] { counts[0].to_string() } else { counts.map(|one| one.to_string()).join(" / ") }
+    if counts[0] == counts[2] {
+        counts[0].to_string()
+    } else {
+        counts.map(|one| one.to_string()).join(" / ")
+    }
 }
 
 /// Ignores the start of the cluster, and the operations that are pending at the end.
 fn count_timeouts(outcome: &Outcome) -> u64 {
-    let events = outcome.history.events.iter().filter(|event| event.time < Some(outcome.ended));
-    let has_started = |event: &&Event| event.time > Some(SimTime::ZERO + SimDuration::from_secs(14));
-    events.filter(has_started).filter(|event| event.kind == Kind::Info).count() as u64
+    let events = outcome
+        .history
+        .events
+        .iter()
+        .filter(|event| event.time < Some(outcome.ended));
+    let has_started =
+        |event: &&Event| event.time > Some(SimTime::ZERO + SimDuration::from_secs(14));
+    events
+        .filter(has_started)
+        .filter(|event| event.kind == Kind::Info)
+        .count() as u64
 }
 
 /// Counts the lost writes that the final reads reveal.
 fn count_visible_losses(outcome: &Outcome) -> u64 {
-    outcome.measures.durability.as_ref().unwrap().found.unwrap().lost
+    outcome
+        .measures
+        .durability
+        .as_ref()
+        .unwrap()
+        .found
+        .unwrap()
+        .lost
 }
 
 fn measure_write_outage(outcome: &Outcome) -> Option<u64> {
-    outcome.measures.outage.as_ref()?.found?.writes.map(SimDuration::as_ns)
+    outcome
+        .measures
+        .outage
+        .as_ref()?
+        .found?
+        .writes
+        .map(SimDuration::as_ns)
 }
 
 /// Checks the expectations in `FAULTS`, and returns the rows of the table.
@@ -113,22 +165,49 @@ fn check_faults(seeds: u64) -> String {
     let check = |(name, outage, anomaly): &(&str, Range<u64>, Anomaly)| {
         let runs = run_seeds(name, seeds);
         let writes = summarise(&runs, measure_write_outage).unwrap();
-        let reads =
-            summarise(&runs, |run| run.measures.outage.as_ref()?.found?.reads.map(SimDuration::as_ns));
-        let stale = summarise(&runs, |run| Some(run.measures.staleness.as_ref()?.found?.stale)).unwrap();
+        let reads = summarise(&runs, |run| {
+            run.measures
+                .outage
+                .as_ref()?
+                .found?
+                .reads
+                .map(SimDuration::as_ns)
+        });
+        let stale = summarise(&runs, |run| {
+            Some(run.measures.staleness.as_ref()?.found?.stale)
+        })
+        .unwrap();
         let [lost, failovers] =
             ["acknowledged_writes_lost", "failovers"].map(|name| summarise_counter(&runs, name));
-        assert!(writes.iter().all(|ns| outage.contains(&(ns / 1_000_000_000))), "{name}: {writes:?}");
+        assert!(
+            writes
+                .iter()
+                .all(|ns| outage.contains(&(ns / 1_000_000_000))),
+            "{name}: {writes:?}"
+        );
         let is_expected = match anomaly {
             Anomaly::None => stale[2] == 0 && lost[2] == 0,
             Anomaly::StaleReads => stale[1] > 0 && lost[2] == 0,
             Anomaly::RareStaleReads => failovers[0] > 0 && lost[2] == 0,
             Anomaly::LostWrites => lost[1] > 0,
         };
-        assert!(is_expected, "{name}: stale reads {stale:?}, lost writes {lost:?}, failovers {failovers:?}");
-        let seconds = |times: [u64; 3]| times.map(|ns| format!("{:.1}", ns as f64 / 1e9)).join(" / ");
-        let description = shipped::scenario(&format!("arangodb/{name}"), &[]).description.unwrap();
-        let fault = description.split(". Node").next().unwrap().trim_end_matches('.');
+        assert!(
+            is_expected,
+            "{name}: stale reads {stale:?}, lost writes {lost:?}, failovers {failovers:?}"
+        );
+        let seconds = |times: [u64; 3]| {
+            times
+                .map(|ns| format!("{:.1}", ns as f64 / 1e9))
+                .join(" / ")
+        };
+        let description = shipped::scenario(&format!("arangodb/{name}"), &[])
+            .description
+            .unwrap();
+        let fault = description
+            .split(". Node")
+            .next()
+            .unwrap()
+            .trim_end_matches('.');
         let cells = [writes, reads.unwrap()].map(seconds).join(" | ");
         format!(
             "| `{name}` | {fault}. | {cells} | {} |\n",
@@ -138,7 +217,10 @@ fn check_faults(seeds: u64) -> String {
     FAULTS.iter().map(check).collect()
 }
 
-#[expect(clippy::disallowed_methods, reason = "the variable only selects whether the test writes the file")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the variable only selects whether the test writes the file"
+)]
 fn compare_or_bless(path: &str, update: impl FnOnce(&str) -> String) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     let stored = fs::read_to_string(&path).unwrap_or_default();
@@ -146,7 +228,11 @@ fn compare_or_bless(path: &str, update: impl FnOnce(&str) -> String) {
     if std::env::var_os("ATROPOS_BLESS").is_some() {
         return fs::write(path, expected).unwrap();
     }
-    assert!(stored == expected, "{} is outdated. It should be:\n{expected}", path.display());
+    assert!(
+        stored == expected,
+        "{} is outdated. It should be:\n{expected}",
+        path.display()
+    );
 }
 
 #[test]
@@ -163,11 +249,20 @@ fn table_of_faults_is_up_to_date() {
 #[test]
 #[ignore = "takes half a minute: 100 seeds for each scenario"]
 fn table_of_shard_outages_is_up_to_date() {
-    let scenarios = DEPLOYMENTS.iter().chain(&["clean-out", "rolling-upgrade", "rolling-upgrade-prompt"]);
+    let scenarios =
+        DEPLOYMENTS
+            .iter()
+            .chain(&["clean-out", "rolling-upgrade", "rolling-upgrade-prompt"]);
     let rows = scenarios.map(|name| {
         let runs = run_seeds(name, 100);
-        let counters = ["shard_outages", "longest_shard_outage_ms", "acknowledged_writes_lost"];
-        let cells = counters.map(|counter| format_counts(summarise_counter(&runs, counter))).join(" | ");
+        let counters = [
+            "shard_outages",
+            "longest_shard_outage_ms",
+            "acknowledged_writes_lost",
+        ];
+        let cells = counters
+            .map(|counter| format_counts(summarise_counter(&runs, counter)))
+            .join(" | ");
         let timeouts = format_counts(summarise(&runs, |run| Some(count_timeouts(run))).unwrap());
         format!("| `{name}` | {cells} | {timeouts} |\n")
     });
@@ -182,7 +277,10 @@ fn update_table(header: &str, rows: &str) {
     compare_or_bless("docs/systems/arangodb.md", |page| {
         let (before, table) = page.split_at(page.find(header).unwrap());
         let head: String = table.split_inclusive('\n').take(2).collect();
-        format!("{before}{head}{rows}\n{}", table.split_once("\n\n").unwrap().1)
+        format!(
+            "{before}{head}{rows}\n{}",
+            table.split_once("\n\n").unwrap().1
+        )
     });
 }
 
@@ -205,21 +303,31 @@ fn table_of_bug_detections_is_up_to_date() {
     let measure = |scenario: &Scenario, max_seeds: u64, wanted: u64| {
         let (mut seeds, mut found) = (0, 0);
         while seeds < max_seeds && found < wanted {
-            found += u64::from(registry::run(scenario, Seed(seeds), &mut ()).violation().is_some());
+            found += u64::from(
+                registry::run(scenario, Seed(seeds), &mut ())
+                    .violation()
+                    .is_some(),
+            );
             seeds += 1;
         }
         let miss = 1.0 - found as f64 / seeds as f64;
         let median = (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5);
-        let median = median.unwrap_or_else(|| panic!("{} misses {:?}", scenario.name, scenario.bugs));
+        let median =
+            median.unwrap_or_else(|| panic!("{} misses {:?}", scenario.name, scenario.bugs));
         (found, format!("{seeds},{found},{median}"))
     };
     let mut table =
-        "bug,own_seeds,own_failures,own_median,hunt,hunt_seeds,hunt_failures,hunt_median\n".to_owned();
+        "bug,own_seeds,own_failures,own_median,hunt,hunt_seeds,hunt_failures,hunt_median\n"
+            .to_owned();
     for bug in BUGS.iter().map(|bug| bug.name) {
         let (found, own) = measure(&shipped::scenario(&format!("bugs/{bug}"), &[]), 50, 50);
         assert!(found >= 10, "{bug}: caught by {found} of 50 seeds");
         let hunt = choose_hunt(bug);
-        let (_, hunted) = measure(&shipped::scenario(hunt, &[format!("bugs=['{bug}']")]), 1_000, 10);
+        let (_, hunted) = measure(
+            &shipped::scenario(hunt, &[format!("bugs=['{bug}']")]),
+            1_000,
+            10,
+        );
         table += &format!("{bug},{own},{hunt},{hunted}\n");
     }
     compare_or_bless("results/reference/arangodb-bugs.csv", |_| table);
@@ -228,7 +336,11 @@ fn table_of_bug_detections_is_up_to_date() {
 /// In this seed, the supervision still has the heartbeats from before the shard's new start.
 #[test]
 fn outdated_heartbeat_does_not_empty_current() {
-    let run = registry::run(&shipped::scenario("arangodb/all-disks-lost", &[]), Seed(13), &mut ());
+    let run = registry::run(
+        &shipped::scenario("arangodb/all-disks-lost", &[]),
+        Seed(13),
+        &mut (),
+    );
     assert_eq!(run.verdict, Verdict::Valid, "{:?}", run.checks);
 }
 
@@ -237,7 +349,13 @@ fn old_following_term_needs_a_new_leader() {
     let scenario = shipped::scenario("bugs/arangodb/keeps-old-following-term", &[]);
     for seed in (0..4).map(Seed) {
         let run = registry::run(&scenario, seed, &mut ());
-        assert_eq!((run.violation().unwrap().name, read_counter(&run, "failovers")), ("no-needless-drop", 1));
+        assert_eq!(
+            (
+                run.violation().unwrap().name,
+                read_counter(&run, "failovers")
+            ),
+            ("no-needless-drop", 1)
+        );
     }
 }
 
@@ -250,9 +368,14 @@ fn other_scenarios_have_their_expected_verdict() {
 
 fn run_contestants(name: &str) -> Vec<Outcome> {
     let contestants = shipped::contestants(name, &[]);
-    let runs: Vec<Outcome> =
-        contestants.iter().map(|one| registry::run(&one.scenario, Seed(0), &mut ())).collect();
-    assert!(runs.iter().all(|run| run.verdict == Verdict::Valid), "{name}");
+    let runs: Vec<Outcome> = contestants
+        .iter()
+        .map(|one| registry::run(&one.scenario, Seed(0), &mut ()))
+        .collect();
+    assert!(
+        runs.iter().all(|run| run.verdict == Verdict::Valid),
+        "{name}"
+    );
     runs
 }
 
@@ -261,7 +384,10 @@ fn run_contestants(name: &str) -> Vec<Outcome> {
 fn only_synchronous_replication_loses_no_write() {
     let runs = run_contestants("compare/arangodb-replication");
     let lost: Vec<u64> = runs.iter().map(count_visible_losses).collect();
-    assert!(lost[0] == 0 && (1..200).contains(&lost[1]) && lost[2] > 2_000, "{lost:?}");
+    assert!(
+        lost[0] == 0 && (1..200).contains(&lost[1]) && lost[2] > 2_000,
+        "{lost:?}"
+    );
     for (run, visible) in runs.iter().zip(lost) {
         // The response to the last write of each client may not have arrived.
         assert!(
@@ -275,10 +401,17 @@ fn only_synchronous_replication_loses_no_write() {
 #[test]
 fn lost_host_stalls_fewer_shards_with_more_dbservers() {
     let runs = run_contestants("compare/arangodb-deployments");
-    let outages: Vec<u64> = runs.iter().map(|run| read_counter(run, "shard_outages")).collect();
-    assert!(0 < outages[1] && outages[1] < outages[0] && outages[0] == outages[2], "{outages:?}");
+    let outages: Vec<u64> = runs
+        .iter()
+        .map(|run| read_counter(run, "shard_outages"))
+        .collect();
+    assert!(
+        0 < outages[1] && outages[1] < outages[0] && outages[0] == outages[2],
+        "{outages:?}"
+    );
     for run in &runs {
-        // The outage of the whole cluster is short, and no timeout cuts the latency of a stalled shard.
+        // The outage of the whole cluster is short, and no timeout cuts the latency of a stalled
+        // shard.
         assert!(measure_write_outage(run).unwrap() < SimDuration::from_secs(3).as_ns());
         assert!(read_counter(run, "longest_shard_outage_ms") > 9_000 && count_timeouts(run) == 0);
     }
@@ -287,13 +420,14 @@ fn lost_host_stalls_fewer_shards_with_more_dbservers() {
 #[test]
 fn cleaned_out_server_stops_without_a_failover() {
     for run in run_seeds("clean-out", 2) {
-        let counters =
-            ["servers_cleaned_out", "servers_failed", "failovers"].map(|name| read_counter(&run, name));
+        let counters = ["servers_cleaned_out", "servers_failed", "failovers"]
+            .map(|name| read_counter(&run, name));
         assert_eq!(counters, [1, 1, 0]);
     }
 }
 
-/// Returns the number of runs that went from 3 to 6 DB servers and back, and from 2 to 3 coordinators.
+/// Returns the number of runs that went from 3 to 6 DB servers and back, and from 2 to 3
+/// coordinators.
 fn count_complete_scalings(seeds: u64) -> usize {
     let runs = run_seeds("scaling", seeds);
     assert_eq!(summarise_counter(&runs, "acknowledged_writes_lost"), [0; 3]);
@@ -320,10 +454,20 @@ fn scaling_completes_in_most_seeds() {
 #[test]
 fn scaling_scenario_reveals_lost_writes() {
     let text = "extends = 'scaling.toml'\n\
-                faults = [{ kind = 'replace', target = 'role:dbservers', at = '10s', for = '100ms' }]";
-    let run = registry::run(&shipped::read_as("arangodb/wiped", text, &[])[0].scenario, Seed(0), &mut ());
-    let (visible, lost) = (count_visible_losses(&run), read_counter(&run, "acknowledged_writes_lost"));
-    assert!(run.verdict == Verdict::Invalid && lost > 100 && visible > lost * 2 / 3, "{visible} of {lost}");
+         faults = [{ kind = 'replace', target = 'role:dbservers', at = '10s', for = '100ms' }]";
+    let run = registry::run(
+        &shipped::read_as("arangodb/wiped", text, &[])[0].scenario,
+        Seed(0),
+        &mut (),
+    );
+    let (visible, lost) = (
+        count_visible_losses(&run),
+        read_counter(&run, "acknowledged_writes_lost"),
+    );
+    assert!(
+        run.verdict == Verdict::Invalid && lost > 100 && visible > lost * 2 / 3,
+        "{visible} of {lost}"
+    );
 }
 
 #[test]
@@ -332,7 +476,10 @@ fn dump_is_inconsistent_only_while_clients_write() {
     assert!(read_counter(busy, "dumps_inconsistent") > 10);
     let idle = shipped::scenario("arangodb/dump", &["clients.until='11s'".to_owned()]);
     let idle = registry::run(&idle, Seed(0), &mut ());
-    assert!(read_counter(&idle, "dumps_consistent") > 10 && read_counter(&idle, "dumps_inconsistent") == 0);
+    assert!(
+        read_counter(&idle, "dumps_consistent") > 10
+            && read_counter(&idle, "dumps_inconsistent") == 0
+    );
 }
 
 #[derive(Default)]
@@ -343,8 +490,12 @@ impl Watcher for Launches {
         true
     }
     fn on_line(&mut self, line: TraceLine) {
-        let launch = line.text.split_once("Launched { role: ").map(|(_, rest)| rest.trim_end_matches(" }"));
-        self.0.extend(launch.map(|launch| launch.replace(", release:", "")));
+        let launch = line
+            .text
+            .split_once("Launched { role: ")
+            .map(|(_, rest)| rest.trim_end_matches(" }"));
+        self.0
+            .extend(launch.map(|launch| launch.replace(", release:", "")));
     }
 }
 
@@ -357,15 +508,22 @@ fn list_launches(name: &str) -> Vec<String> {
 
 #[test]
 fn scheduler_starts_and_upgrades_roles_in_order() {
-    assert_eq!(list_launches("arangodb/async"), ["Agent 0", "DbServer 0", "Secondary 0", "Coordinator 0"]);
+    assert_eq!(
+        list_launches("arangodb/async"),
+        ["Agent 0", "DbServer 0", "Secondary 0", "Coordinator 0"]
+    );
     let upgrade = list_launches("arangodb/rolling-upgrade");
     assert_eq!(upgrade[3..], ["Agent 1", "DbServer 1", "Coordinator 1"]);
 }
 
 #[test]
 fn rolling_upgrade_fails_no_request() {
-    // The hand-over takes one round of the supervision, unless it is prompt. Clients retry after 200 ms.
-    for (name, outage_ms) in [("rolling-upgrade", 800..1_500), ("rolling-upgrade-prompt", 0..250)] {
+    // The hand-over takes one round of the supervision, unless it is prompt. Clients retry after
+    // 200 ms.
+    for (name, outage_ms) in [
+        ("rolling-upgrade", 800..1_500),
+        ("rolling-upgrade-prompt", 0..250),
+    ] {
         let run = &run_seeds(name, 1)[0];
         let counters = ["servers_upgraded", "servers_awaiting_upgrade", "failovers"];
         assert_eq!(counters.map(|name| read_counter(run, name)), [8, 0, 0]);
@@ -374,20 +532,31 @@ fn rolling_upgrade_fails_no_request() {
             "{:?}",
             run.protocol_counters
         );
-        assert!(count_timeouts(run) == 0 && run.not_judged.is_empty(), "{:?}", run.not_judged);
+        assert!(
+            count_timeouts(run) == 0 && run.not_judged.is_empty(),
+            "{:?}",
+            run.not_judged
+        );
     }
 }
 
 fn read_text(text: &str) -> Result<Scenario, String> {
     let text = format!("protocol = 'arangodb'\n{text}");
-    let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
     read(source, &registry::specs()).map_err(|problems| problems.render(false))
 }
 
 /// Runs 8 s with the `fast` timers. The run must be valid.
 fn run_fast(settings: &str, rest: &str) -> Outcome {
     let text = format!(
-        "duration = '8s'\nclients.think = '50ms'\narangodb = {{ timers = 'fast', {settings} }}\n{rest}"
+        "duration = '8s'\n\
+         clients.think = '50ms'\n\
+         arangodb = {{ timers = 'fast', {settings} }}\n\
+         {rest}"
     );
     let run = registry::run(&read_text(&text).unwrap(), Seed(0), &mut ());
     assert_eq!(run.verdict, Verdict::Valid, "{text}: {:?}", run.checks);
@@ -407,22 +576,40 @@ fn format_command(command: &str, target: u32, at: &str) -> String {
 /// The secondaries 7 and 8 are on the hosts of the primaries 5 and 6.
 #[test]
 fn secondary_survives_the_host_of_its_primary() {
-    let fault = "check.levels = ['monotonic-writes']\nfaults = [{ kind = 'crash', target = 'rack:dc/a/a', at = '4s' }]";
-    let run =
-        run_fast("dbservers = 2, secondaries = 2, schedulers = 1", &(place_on_hosts("xxxxxababx") + fault));
-    assert!(read_counter(&run, "failovers") > 0 && read_counter(&run, "acknowledged_writes_lost") < 10);
+    let fault = "check.levels = ['monotonic-writes']\n\
+         faults = [{ kind = 'crash', target = 'rack:dc/a/a', at = '4s' }]";
+    let run = run_fast(
+        "dbservers = 2, secondaries = 2, schedulers = 1",
+        &(place_on_hosts("xxxxxababx") + fault),
+    );
+    assert!(
+        read_counter(&run, "failovers") > 0 && read_counter(&run, "acknowledged_writes_lost") < 10
+    );
     // Both primaries are now on the host `b`, and no spare is left.
-    assert_eq!(["shards_sharing_a_host", "secondaries_missing"].map(|name| read_counter(&run, name)), [0, 2]);
+    assert_eq!(
+        ["shards_sharing_a_host", "secondaries_missing"].map(|name| read_counter(&run, name)),
+        [0, 2]
+    );
 }
 
 #[test]
 fn lost_secondary_is_replaced_on_another_host() {
     let fault = "faults = [{ kind = 'crash', target = 6, at = '3s' }]";
     for (hosts, expected) in [("xxxxxabacx", [1, 0, 0]), ("xxxxxabaax", [0, 1, 0])] {
-        let run =
-            run_fast("dbservers = 1, secondaries = 3, schedulers = 1", &(place_on_hosts(hosts) + fault));
-        let counters = ["secondaries_replaced", "secondaries_missing", "shards_sharing_a_host"];
-        assert_eq!(counters.map(|name| read_counter(&run, name)), expected, "{hosts}");
+        let run = run_fast(
+            "dbservers = 1, secondaries = 3, schedulers = 1",
+            &(place_on_hosts(hosts) + fault),
+        );
+        let counters = [
+            "secondaries_replaced",
+            "secondaries_missing",
+            "shards_sharing_a_host",
+        ];
+        assert_eq!(
+            counters.map(|name| read_counter(&run, name)),
+            expected,
+            "{hosts}"
+        );
     }
 }
 
@@ -431,23 +618,40 @@ fn secondary_without_a_copy_is_not_promoted() {
     let faults = "faults = [{ kind = 'crash', target = 5, at = '3s', for = '3s' }, \
                   { kind = 'replace', target = 6, at = '3s', for = '100ms' }]";
     let run = run_fast("dbservers = 1, secondaries = 1, schedulers = 1", faults);
-    assert_eq!(["failovers", "acknowledged_writes_lost"].map(|name| read_counter(&run, name)), [0, 0]);
+    assert_eq!(
+        ["failovers", "acknowledged_writes_lost"].map(|name| read_counter(&run, name)),
+        [0, 0]
+    );
 }
 
 #[test]
 fn later_replicas_avoid_the_hosts_of_their_shard() {
-    let moves =
-        "{ kind = 'admin', command = 'move-shard', target = 0, at = '2s', every = '300ms', until = '6s' }";
+    let moves = "{ kind = 'admin', command = 'move-shard', target = 0, at = '2s', every = \
+         '300ms', until = '6s' }";
     for (active, fault) in [
-        (6, "{ kind = 'crash', target = [5, 6], at = '2s' }".to_owned()),
+        (
+            6,
+            "{ kind = 'crash', target = [5, 6], at = '2s' }".to_owned(),
+        ),
         (6, format_command("scale-dbservers 3", 0, "2s")),
         (3, format_command("scale-dbservers 6", 0, "2s")),
         (6, moves.to_owned()),
     ] {
         let settings = format!("dbservers = 6, active_dbservers = {active}, shards = 12");
-        let hosts = if fault.contains("crash") { "xxxxxaabbcc" } else { "xxxxxababab" };
-        let run = run_fast(&settings, &format!("{}faults = [{fault}]", place_on_hosts(hosts)));
-        assert!(read_counter(&run, "shard_syncs") > 18, "{fault}: {:?}", run.protocol_counters);
+        let hosts = if fault.contains("crash") {
+            "xxxxxaabbcc"
+        } else {
+            "xxxxxababab"
+        };
+        let run = run_fast(
+            &settings,
+            &format!("{}faults = [{fault}]", place_on_hosts(hosts)),
+        );
+        assert!(
+            read_counter(&run, "shard_syncs") > 18,
+            "{fault}: {:?}",
+            run.protocol_counters
+        );
         assert_eq!(read_counter(&run, "shards_sharing_a_host"), 0, "{fault}");
     }
     let crowded = run_fast("dbservers = 3", &place_on_hosts("xxxxxaaa"));
@@ -457,32 +661,60 @@ fn later_replicas_avoid_the_hosts_of_their_shard() {
 #[test]
 fn dump_needs_neither_coordinator_0_nor_write_concern() {
     let dump = format_command("dump", 2, "5s");
-    for (settings, crashed) in [("dbservers = 2", 0), ("dbservers = 2, write_concern = 2", 6)] {
+    for (settings, crashed) in [
+        ("dbservers = 2", 0),
+        ("dbservers = 2, write_concern = 2", 6),
+    ] {
         let faults = format!(
-            "clients.until = '4s'\nfaults = [{{ kind = 'crash', target = {crashed}, at = '3s' }}, {dump}]"
+            "clients.until = '4s'\n\
+             faults = [{{ kind = 'crash', target = {crashed}, at = '3s' }}, {dump}]"
         );
         let run = run_fast(settings, &faults);
-        assert_eq!(["dumps_consistent", "commands_accepted"].map(|name| read_counter(&run, name)), [1, 1]);
+        assert_eq!(
+            ["dumps_consistent", "commands_accepted"].map(|name| read_counter(&run, name)),
+            [1, 1]
+        );
     }
 }
 
 #[test]
 fn every_command_is_accepted_refused_or_unanswered() {
-    let crash =
-        |duration| format!("{{ kind = 'crash', target = [2, 3], at = '2900ms', for = '{duration}' }}");
+    let crash = |duration| {
+        format!("{{ kind = 'crash', target = [2, 3], at = '2900ms', for = '{duration}' }}")
+    };
     let at_3s = |command, target| format_command(command, target, "3s");
     for (faults, expected) in [
         // Both commands change the same key of the Agency.
-        ([at_3s("scale-dbservers 2", 0), at_3s("scale-coordinators 1", 1)], [2, 0, 0]),
-        ([at_3s("clean-out 5", 0), at_3s("clean-out 6", 0)], [1, 1, 0]),
-        ([at_3s("restore", 0), at_3s("move-shard 0 5 6", 2)], [0, 2, 0]),
+        (
+            [
+                at_3s("scale-dbservers 2", 0),
+                at_3s("scale-coordinators 1", 1),
+            ],
+            [2, 0, 0],
+        ),
+        (
+            [at_3s("clean-out 5", 0), at_3s("clean-out 6", 0)],
+            [1, 1, 0],
+        ),
+        (
+            [at_3s("restore", 0), at_3s("move-shard 0 5 6", 2)],
+            [0, 2, 0],
+        ),
         ([at_3s("clean-out 5", 0), crash("200ms")], [1, 0, 0]),
         ([at_3s("clean-out 5", 0), crash("3s")], [0, 0, 1]),
     ] {
         let settings = "allow_restore = true, shards = 1, dbservers = 3";
         let run = run_fast(settings, &format!("faults = [{}]", faults.join(", ")));
-        let counters = ["commands_accepted", "commands_refused", "commands_unanswered"];
-        assert_eq!(counters.map(|name| read_counter(&run, name)), expected, "{faults:?}");
+        let counters = [
+            "commands_accepted",
+            "commands_refused",
+            "commands_unanswered",
+        ];
+        assert_eq!(
+            counters.map(|name| read_counter(&run, name)),
+            expected,
+            "{faults:?}"
+        );
     }
 }
 
@@ -491,40 +723,62 @@ fn every_command_is_accepted_refused_or_unanswered() {
 fn convergence_compares_the_replicas_of_each_shard() {
     let check = "check.levels = ['convergence']\nclients.until = '6s'\n";
     run_fast("dbservers = 4", check);
-    let lagging = "arangodb = { timers = 'fast', secondaries = 3, schedulers = 1, poll_interval = '1h' }";
-    for (settings, verdict) in
-        [(lagging, Verdict::Invalid), ("arangodb.replication_factor = 1", Verdict::Unknown)]
-    {
+    let lagging =
+        "arangodb = { timers = 'fast', secondaries = 3, schedulers = 1, poll_interval = '1h' }";
+    for (settings, verdict) in [
+        (lagging, Verdict::Invalid),
+        ("arangodb.replication_factor = 1", Verdict::Unknown),
+    ] {
         let scenario = read_text(&format!("duration = '8s'\n{check}{settings}")).unwrap();
-        assert_eq!(registry::run(&scenario, Seed(0), &mut ()).verdict, verdict, "{settings}");
+        assert_eq!(
+            registry::run(&scenario, Seed(0), &mut ()).verdict,
+            verdict,
+            "{settings}"
+        );
     }
 }
 
 #[test]
 fn timers_of_version_3_12_need_no_quotes() {
     let read = |text| read_text(text).map(|scenario| scenario.protocol_settings);
-    assert_eq!(read("arangodb.timers = 3.12").unwrap(), read("arangodb.timers = '3.12'").unwrap());
-    assert!(read("arangodb.timers = 3.11").unwrap_err().contains("expected one of `3.12`"));
+    assert_eq!(
+        read("arangodb.timers = 3.12").unwrap(),
+        read("arangodb.timers = '3.12'").unwrap()
+    );
+    assert!(
+        read("arangodb.timers = 3.11")
+            .unwrap_err()
+            .contains("expected one of `3.12`")
+    );
 }
 
 #[test]
 fn scheduler_replaces_a_coordinator_and_restarts_a_task() {
-    let text = "duration = '8s'\ncheck.measure = ['outage']\n\
-                arangodb = { timers = 'fast', schedulers = 1, active_coordinators = 1, replication_factor = 1 }\n\
-                faults = [{ kind = 'crash', target = 0, at = '3s' }, \
-                { kind = 'admin', command = 'kill-task', target = 5, at = '5s' }]";
+    let text = "duration = '8s'\n\
+         check.measure = ['outage']\n\
+         arangodb = { timers = 'fast', schedulers = 1, active_coordinators = 1, \
+         replication_factor = 1 }\n\
+         faults = [{ kind = 'crash', target = 0, at = '3s' }, { kind = 'admin', command = \
+         'kill-task', target = 5, at = '5s' }]";
     let run = registry::run(&read_text(text).unwrap(), Seed(0), &mut ());
-    assert_eq!((run.verdict, read_counter(&run, "servers_added")), (Verdict::Valid, 1));
+    assert_eq!(
+        (run.verdict, read_counter(&run, "servers_added")),
+        (Verdict::Valid, 1)
+    );
     assert!((900..2_000).contains(&(measure_write_outage(&run).unwrap() / 1_000_000)));
 }
 
-/// An agent that has missed more than `compaction_keep` transactions needs a snapshot. Then the Agency depends on that agent.
+/// An agent that has missed more than `compaction_keep` transactions needs a snapshot. Then the
+/// Agency depends on that agent.
 #[test]
 fn agent_catches_up_by_snapshot_and_fails_over() {
-    let text = "duration = '10s'\narangodb = { timers = 'fast', coordinators = 8, compaction_step = 50, compaction_keep = 0 }\nclients.think = '100ms'\n\
-                faults = [{ kind = 'crash', target = 8, at = '1s', for = '5s' }, \
-                { kind = 'admin', command = 'scale-coordinators', target = 0, every = '20ms', until = '5s' }, \
-                { kind = 'crash', target = [9, 11], at = '7s' }]";
+    let text = "duration = '10s'\n\
+         arangodb = { timers = 'fast', coordinators = 8, compaction_step = 50, compaction_keep = \
+         0 }\n\
+         clients.think = '100ms'\n\
+         faults = [{ kind = 'crash', target = 8, at = '1s', for = '5s' }, { kind = 'admin', \
+         command = 'scale-coordinators', target = 0, every = '20ms', until = '5s' }, { kind = \
+         'crash', target = [9, 11], at = '7s' }]";
     let run = registry::run(&read_text(text).unwrap(), Seed(0), &mut ());
     assert_eq!(run.verdict, Verdict::Valid, "{:?}", run.checks);
     assert!(read_counter(&run, "agency_transactions") > 150 && read_counter(&run, "failovers") > 0);
@@ -537,10 +791,19 @@ fn bad_settings_are_explained() {
     for (text, message) in [
         ("arangodb.agents = 2".to_owned(), "must be odd"),
         ("arangodb.dbservers = 1000".to_owned(), "too many"),
-        ("arangodb.replication_factor = 4".to_owned(), "exceeds `dbservers`"),
-        ("arangodb.write_concern = 3".to_owned(), "exceeds `replication_factor`"),
+        (
+            "arangodb.replication_factor = 4".to_owned(),
+            "exceeds `dbservers`",
+        ),
+        (
+            "arangodb.write_concern = 3".to_owned(),
+            "exceeds `replication_factor`",
+        ),
         ("arangodb.secondaries = 3".to_owned(), "schedulers = 1"),
-        ("arangodb = { secondaries = 2, schedulers = 1 }".to_owned(), "at least `dbservers`"),
+        (
+            "arangodb = { secondaries = 2, schedulers = 1 }".to_owned(),
+            "at least `dbservers`",
+        ),
         (
             place_on_hosts("xxxxxaax") + one_secondary,
             "no secondary on another host is left for the primary n5",
@@ -557,11 +820,15 @@ fn bad_settings_are_explained() {
     }
 }
 
-/// In this seed, a move removes a server and the next move adds it again. The server receives its new copy before the
-/// Plan that had removed it.
+/// In this seed, a move removes a server and the next move adds it again. The server receives its
+/// new copy before the Plan that had removed it.
 #[test]
 fn delayed_plan_deletes_no_newer_copy() {
-    let outcome = registry::run(&shipped::scenario("swarm/arangodb", &[]), Seed(0xf7624), &mut ());
+    let outcome = registry::run(
+        &shipped::scenario("swarm/arangodb", &[]),
+        Seed(0xf7624),
+        &mut (),
+    );
     assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.checks);
 }
 

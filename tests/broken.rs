@@ -1,6 +1,9 @@
-//! Compares the output of `atropos validate` for every broken scenario in `tests/broken/` with the `.stderr`
-//! file beside it. `ATROPOS_BLESS=1` rewrites these files; review the diff.
-#![expect(clippy::disallowed_methods, reason = "the environment says whether to bless")]
+//! Compares the output of `atropos validate` for every broken scenario in `tests/broken/` with the
+//! `.stderr` file beside it. `ATROPOS_BLESS=1` rewrites these files; review the diff.
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the environment says whether to bless"
+)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,8 +17,9 @@ fn folder() -> PathBuf {
 
 /// The sorted names of the scenarios. The folder `bases` contains files that some of them extend.
 fn names() -> Vec<String> {
-    let entries =
-        fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let entries = fs::read_dir(folder())
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut names: Vec<String> = entries.filter(|name| name.ends_with(".toml")).collect();
     names.sort();
     names
@@ -29,7 +33,11 @@ fn validated(name: &str) -> (Option<i32>, String, String) {
         .output()
         .unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    (output.status.code(), text(output.stdout), text(output.stderr))
+    (
+        output.status.code(),
+        text(output.stdout),
+        text(output.stderr),
+    )
 }
 
 #[test]
@@ -50,7 +58,12 @@ fn broken_scenarios_print_the_expected_errors() {
             differing.push(format!("{name}\n--- expected\n{expected}--- found\n{err}"));
         }
     }
-    assert!(differing.is_empty(), "{} differ:\n{}", differing.len(), differing.join("\n"));
+    assert!(
+        differing.is_empty(),
+        "{} differ:\n{}",
+        differing.len(),
+        differing.join("\n")
+    );
 }
 
 /// Every error has a source location. A missing key is reported at the start of the file.
@@ -58,9 +71,18 @@ fn broken_scenarios_print_the_expected_errors() {
 fn every_error_has_a_source_location() {
     for name in names() {
         let (_, _, err) = validated(&name);
-        let errors = err.lines().filter(|line| line.starts_with("error: ")).count();
-        let places = err.lines().filter(|line| line.trim_start().starts_with("--> ")).count();
-        assert!(errors > 0 && errors == places, "{name}: {errors} errors, {places} places\n{err}");
+        let errors = err
+            .lines()
+            .filter(|line| line.starts_with("error: "))
+            .count();
+        let places = err
+            .lines()
+            .filter(|line| line.trim_start().starts_with("--> "))
+            .count();
+        assert!(
+            errors > 0 && errors == places,
+            "{name}: {errors} errors, {places} places\n{err}"
+        );
         assert!(!err.contains("panicked"), "{name}: {err}");
     }
 }
@@ -70,7 +92,10 @@ fn every_error_has_a_source_location() {
 fn every_golden_file_has_a_scenario() {
     for entry in fs::read_dir(folder()).unwrap() {
         let path = entry.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "stderr") {
+        if path
+            .extension()
+            .is_some_and(|extension| extension == "stderr")
+        {
             assert!(path.with_extension("toml").exists(), "{}", path.display());
         }
     }

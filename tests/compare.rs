@@ -1,5 +1,5 @@
-//! Statistics of comparisons: latencies match closed forms, equal contestants show no difference, paired
-//! seeds reduce the variance, and the busiest node limits the throughput.
+//! Statistics of comparisons: latencies match closed forms, equal contestants show no difference,
+//! paired seeds reduce the variance, and the busiest node limits the throughput.
 
 mod shipped;
 mod wan;
@@ -33,11 +33,20 @@ fn observe(scenario: &Scenario, seed: u64) -> Observation {
 }
 
 fn compare(contestants: &[Contestant], seeds: std::ops::Range<u64>) -> Comparison {
-    let named = contestants.iter().map(|one| (one.name.clone().unwrap(), &one.scenario));
+    let named = contestants
+        .iter()
+        .map(|one| (one.name.clone().unwrap(), &one.scenario));
     let mut comparison = Comparison::new("test", &named.collect::<Vec<_>>());
     for seed in seeds {
-        let row: Vec<Observation> = contestants.iter().map(|one| observe(&one.scenario, seed)).collect();
-        assert!(row.iter().all(|one| one.failure.is_none()), "seed {seed}: {:?}", row[0].failure);
+        let row: Vec<Observation> = contestants
+            .iter()
+            .map(|one| observe(&one.scenario, seed))
+            .collect();
+        assert!(
+            row.iter().all(|one| one.failure.is_none()),
+            "seed {seed}: {:?}",
+            row[0].failure
+        );
         comparison.take(&row);
     }
     comparison
@@ -81,9 +90,9 @@ faults = [{ kind = "admin", command = "campaign", target = [0], at = "1ms" }]
 protocol = "abd"
 "#;
 
-/// With a leader L, a write of a client in c takes RTT(c, L) plus the ⌊n/2⌋-th smallest RTT(L, other). ABD
-/// has no leader: a write takes RTT(c, r) to the nearest node r, plus the ⌊n/2⌋-th smallest RTT(r, other) for
-/// each of two rounds.
+/// With a leader L, a write of a client in c takes RTT(c, L) plus the ⌊n/2⌋-th smallest RTT(L,
+/// other). ABD has no leader: a write takes RTT(c, r) to the nearest node r, plus the ⌊n/2⌋-th
+/// smallest RTT(r, other) for each of two rounds.
 #[test]
 fn latencies_match_closed_forms_for_any_placement() {
     let trips = round_trips();
@@ -91,8 +100,12 @@ fn latencies_match_closed_forms_for_any_placement() {
     everywhere.dedup();
     let rtt = |a: &str, b: &str| rtt(&trips, a, b);
     for (n, start) in [(3, 0), (3, 7), (5, 3), (5, 11), (7, 5), (7, 16)] {
-        let nodes: Vec<&str> = (0..n).map(|i| everywhere[(start + i * 3) % everywhere.len()]).collect();
-        let clients: Vec<&str> = (0..5).map(|i| everywhere[(start + i * 4 + 1) % everywhere.len()]).collect();
+        let nodes: Vec<&str> = (0..n)
+            .map(|i| everywhere[(start + i * 3) % everywhere.len()])
+            .collect();
+        let clients: Vec<&str> = (0..5)
+            .map(|i| everywhere[(start + i * 4 + 1) % everywhere.len()])
+            .collect();
         let round = |from: &str| to_others(&trips, &nodes, from)[n / 2 - 1];
         let set = [
             format!("nodes={n}"),
@@ -109,9 +122,16 @@ fn latencies_match_closed_forms_for_any_placement() {
                     Some("abd") => rtt(client, nearest) + 2 * round(nearest),
                     _ => rtt(client, nodes[0]) + round(nodes[0]),
                 };
-                let own = seen.timings.iter().filter(|timing| usize::from(timing.region) == place);
+                let own = seen
+                    .timings
+                    .iter()
+                    .filter(|timing| usize::from(timing.region) == place);
                 let took: Vec<u64> = own.map(|timing| timing.latency.as_ns()).collect();
-                assert!(took.len() >= 10, "{name:?} {nodes:?} {client}: {}", took.len());
+                assert!(
+                    took.len() >= 10,
+                    "{name:?} {nodes:?} {client}: {}",
+                    took.len()
+                );
                 assert!(
                     took.iter().all(|ns| *ns == expected),
                     "{name:?} {nodes:?} {client}: {took:?}, {expected}"
@@ -123,14 +143,27 @@ fn latencies_match_closed_forms_for_any_placement() {
 
 #[test]
 fn identical_contestants_show_no_difference() {
-    let text = "duration = \"3s\"\n[network]\nloss = 0.02\n[[contestant]]\nprotocol = \"raft\"\n[[contestant]]\nprotocol = \"raft\"\n";
+    let text = "duration = \"3s\"\n\
+         [network]\n\
+         loss = 0.02\n\
+         [[contestant]]\n\
+         protocol = \"raft\"\n\
+         [[contestant]]\n\
+         protocol = \"raft\"\n";
     let comparison = compare(&contestants(text, &[]), 0..12);
     assert_eq!(comparison.contestants[1].name, "raft-2");
     let mut compared = 0;
     for (place, measure) in atropos::compare::list_available_measures(&comparison) {
-        let Some((contrast, _)) = comparison.contrast(0, 1, place) else { continue };
+        let Some((contrast, _)) = comparison.contrast(0, 1, place) else {
+            continue;
+        };
         let difference = contrast.difference;
-        assert_eq!([difference.estimate, difference.low, difference.high], [0.0; 3], "{}", measure.name);
+        assert_eq!(
+            [difference.estimate, difference.low, difference.high],
+            [0.0; 3],
+            "{}",
+            measure.name
+        );
         assert!(!contrast.is_detected());
         compared += 1;
     }
@@ -139,11 +172,13 @@ fn identical_contestants_show_no_difference() {
 
 /// The mean latency of each seed.
 fn means(scenario: &Scenario, seeds: std::ops::Range<u64>) -> Vec<f64> {
-    seeds.map(|seed| observe(scenario, seed).values[MeasureId::Mean as usize].unwrap()).collect()
+    seeds
+        .map(|seed| observe(scenario, seed).values[MeasureId::Mean as usize].unwrap())
+        .collect()
 }
 
-/// With 95% intervals, 95 of 100 comparisons show no difference on average. Fewer than 91 have a probability
-/// of 1 in 40.
+/// With 95% intervals, 95 of 100 comparisons show no difference on average. Fewer than 91 have a
+/// probability of 1 in 40.
 #[test]
 #[ignore = "slow: four thousand runs"]
 fn equal_samples_rarely_show_a_difference() {
@@ -152,10 +187,15 @@ fn equal_samples_rarely_show_a_difference() {
         let seen = means(&scenario, 0..4_000);
         let tries = seen.chunks(40).map(|seeds| seeds.split_at(20));
         let detected = |(a, b): (&[f64], &[f64])| {
-            MeanDifference::from_samples(a, b, Pairing::Unpaired).unwrap().is_detected()
+            MeanDifference::from_samples(a, b, Pairing::Unpaired)
+                .unwrap()
+                .is_detected()
         };
         let equal = tries.filter(|both| !detected(*both)).count();
-        println!("{}: no difference detected in {equal} of 100 tries", name.unwrap());
+        println!(
+            "{}: no difference detected in {equal} of 100 tries",
+            name.unwrap()
+        );
         assert!(equal >= 91);
     }
 }
@@ -167,10 +207,18 @@ fn pairing_narrows_confidence_intervals() {
     for name in ["wan5", "leader-crash", "flaky-disk"] {
         let all = shipped_contestants(name, &[]);
         let [a, b] = [0, 1].map(|place| means(&all[place].scenario, 0..100));
-        let width =
-            |pairing| MeanDifference::from_samples(&a, &b, pairing).unwrap().difference.half_width() * 2.0;
+        let width = |pairing| {
+            MeanDifference::from_samples(&a, &b, pairing)
+                .unwrap()
+                .difference
+                .half_width()
+                * 2.0
+        };
         let (paired, apart) = (width(Pairing::Paired), width(Pairing::Unpaired));
-        println!("{name}: {paired:.4} ms wide in pairs, {apart:.4} ms without: {:.2} times", apart / paired);
+        println!(
+            "{name}: {paired:.4} ms wide in pairs, {apart:.4} ms without: {:.2} times",
+            apart / paired
+        );
         assert!(paired < apart, "{name}");
     }
 }
@@ -204,7 +252,11 @@ impl Watcher for NodeLoad {
 /// A saturated leader serves 1 / (service time × events per operation).
 #[test]
 fn leader_load_limits_the_throughput() {
-    let saturated = ["clients.rate=50000", "duration=4s", "node.service_time=50us"];
+    let saturated = [
+        "clients.rate=50000",
+        "duration=4s",
+        "node.service_time=50us",
+    ];
     for Contestant { name, mut scenario } in shipped_contestants("saturation", &saturated) {
         if name.as_deref() == Some("abd") {
             continue; // ABD has no leader: all nodes have the same load.
@@ -218,7 +270,13 @@ fn leader_load_limits_the_throughput() {
         let leader = seen.handled.values().max().unwrap();
         let each = *leader as f64 / seen.completed as f64;
         let expected = 1.0 / (scenario.service_time.as_secs_f64() * each);
-        println!("{}: {served:.0}/s, {each:.2} handled for each: {expected:.0}/s", name.unwrap());
-        assert!((served / expected - 1.0).abs() < 0.05, "{served} {expected}");
+        println!(
+            "{}: {served:.0}/s, {each:.2} handled for each: {expected:.0}/s",
+            name.unwrap()
+        );
+        assert!(
+            (served / expected - 1.0).abs() < 0.05,
+            "{served} {expected}"
+        );
     }
 }

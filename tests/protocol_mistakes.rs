@@ -1,5 +1,5 @@
-//! Mistakes in a protocol end with a clear result, not with an endless run or an unclear panic.
-//! The test of the memory limit measures the whole process, so these tests are a program of their own.
+//! Mistakes in a protocol end with a clear result, not with an endless run or an unclear panic. The
+//! test of the memory limit measures the whole process, so these tests are a program of their own.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -65,7 +65,9 @@ impl Process for Faulty {
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
         match self.0 {
             Mistake::SendsToItselfForever => ctx.send(ctx.id(), Message(0)),
-            Mistake::SendsHugeMessages => (0..20).for_each(|_| ctx.send(NodeId(1), Message(u32::MAX))),
+            Mistake::SendsHugeMessages => {
+                (0..20).for_each(|_| ctx.send(NodeId(1), Message(u32::MAX)))
+            }
             Mistake::SendsToMissingNode => ctx.send(NodeId(9), Message(0)),
             Mistake::Panics => panic!("the log is empty"),
             Mistake::GrowsItsState => self.1.push(Block(vec![1; 10_000])),
@@ -86,22 +88,48 @@ impl Process for Faulty {
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, _: Operation, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        _: Operation,
+        ctx: &mut Context<Self>,
+    ) {
         ctx.reply(client, id, Reply::Done(Answer::Value(None)));
     }
 }
 
 const FAULTY: Protocol = Protocol::new("faulty", "A protocol with mistakes.", run).with_bugs(&[
-    BugSwitch { name: BUGS[0].0, doc: "A node sends messages to itself without end." },
-    BugSwitch { name: BUGS[1].0, doc: "A node sends enormous messages." },
-    BugSwitch { name: BUGS[2].0, doc: "A node sends to a node that does not exist." },
-    BugSwitch { name: BUGS[3].0, doc: "A handler panics." },
+    BugSwitch {
+        name: BUGS[0].0,
+        doc: "A node sends messages to itself without end.",
+    },
+    BugSwitch {
+        name: BUGS[1].0,
+        doc: "A node sends enormous messages.",
+    },
+    BugSwitch {
+        name: BUGS[2].0,
+        doc: "A node sends to a node that does not exist.",
+    },
+    BugSwitch {
+        name: BUGS[3].0,
+        doc: "A handler panics.",
+    },
 ]);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let mistake = BUGS.iter().find(|(name, _)| scenario.bugs[0] == *name).expect("a test sets one bug").1;
+    let mistake = BUGS
+        .iter()
+        .find(|(name, _)| scenario.bugs[0] == *name)
+        .expect("a test sets one bug")
+        .1;
     Simulation::<Faulty, _, _>::new(mistake)
-        .with_clients(ServiceClient::all(DirectService, &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            DirectService,
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .run(scenario, seed, watcher)
 }
 
@@ -121,11 +149,19 @@ fn run_mistake(bug: &str) -> (Verdict, String) {
 
 fn run_scenario(protocol: Protocol, text: &str) -> (Verdict, String) {
     let registry = Registry::builtin().with(protocol);
-    let source = Source { path: "faulty.toml", name: "faulty".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "faulty.toml",
+        name: "faulty".to_owned(),
+        text: text.as_bytes(),
+    };
     let scenario = read(source, &registry.specs()).unwrap_or_else(|problems| panic!("{problems}"));
     let mut result = None;
     registry.sweep(&scenario, 0..1, |outcome| {
-        let details: Vec<String> = outcome.checks.iter().filter_map(|check| check.detail.clone()).collect();
+        let details: Vec<String> = outcome
+            .checks
+            .iter()
+            .filter_map(|check| check.detail.clone())
+            .collect();
         result = Some((outcome.verdict, details.join("\n")));
     });
     result.expect("the sweep has one seed")
@@ -134,18 +170,33 @@ fn run_scenario(protocol: Protocol, text: &str) -> (Verdict, String) {
 #[test]
 fn mistakes_of_a_protocol_are_explained() {
     for (bug, verdict, words) in [
-        ("faulty/loops", Verdict::Unknown, "see `limits.events_at_once`"),
+        (
+            "faulty/loops",
+            Verdict::Unknown,
+            "see `limits.events_at_once`",
+        ),
         ("faulty/missing-node", Verdict::Invalid, "n9"),
-        ("faulty/panics", Verdict::Invalid, "at 1.000000000s, while handling timer n0: "),
+        (
+            "faulty/panics",
+            Verdict::Invalid,
+            "at 1.000000000s, while handling timer n0: ",
+        ),
     ] {
         let (found, details) = run_mistake(bug);
-        assert!(found == verdict && details.contains(words), "{bug}: {found}, {details}");
+        assert!(
+            found == verdict && details.contains(words),
+            "{bug}: {found}, {details}"
+        );
     }
 }
 
 fn read_scenario_of_one_node(keys: &str) -> Scenario {
     let text = format!("protocol = 'faulty'\nnodes = 1\nduration = '5s'\n{keys}");
-    let source = Source { path: "faulty.toml", name: "faulty".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "faulty.toml",
+        name: "faulty".to_owned(),
+        text: text.as_bytes(),
+    };
     read(source, &[FAULTY.spec]).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
@@ -158,10 +209,20 @@ fn memory_limit_ends_a_run_with_growing_nodes() {
         let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
             Simulation::<Faulty, _, _>::new(mistake).run(scenario, seed, watcher)
         };
-        let (outcome, difference) = run_twice(run, &scenario, Seed(0), &Interrupt::default()).unwrap();
-        let detail = outcome.checks.last().unwrap().detail.clone().unwrap_or_default();
+        let (outcome, difference) =
+            run_twice(run, &scenario, Seed(0), &Interrupt::default()).unwrap();
+        let detail = outcome
+            .checks
+            .last()
+            .unwrap()
+            .detail
+            .clone()
+            .unwrap_or_default();
         assert_eq!(outcome.verdict, Verdict::Unknown);
-        assert!(detail.contains("n0") && detail.ends_with("see `limits.memory_bytes`"), "{detail}");
+        assert!(
+            detail.contains("n0") && detail.ends_with("see `limits.memory_bytes`"),
+            "{detail}"
+        );
         assert!(difference.is_none(), "{difference:?}");
     }
 }
@@ -171,10 +232,18 @@ fn determinism_check_compares_observations() {
     let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
         Simulation::<Faulty, _, _>::new(Mistake::ObservesGlobalState).run(scenario, seed, watcher)
     };
-    let (_, difference) =
-        run_twice(run, &read_scenario_of_one_node(""), Seed(0), &Interrupt::default()).unwrap();
+    let (_, difference) = run_twice(
+        run,
+        &read_scenario_of_one_node(""),
+        Seed(0),
+        &Interrupt::default(),
+    )
+    .unwrap();
     let difference = difference.expect("the observations differ");
-    assert_eq!(difference.to_string(), "two runs differ first in event 2, at 1.000000000s");
+    assert_eq!(
+        difference.to_string(),
+        "two runs differ first in event 2, at 1.000000000s"
+    );
     assert_ne!(difference.traced[0], difference.traced[1]);
 }
 
@@ -208,11 +277,17 @@ impl Model for FaultyModel {
 fn panics_of_clients_and_models_name_no_wrong_event() {
     let client = Protocol::new("client", "A client panics.", |scenario, seed, watcher| {
         let simulation = Simulation::<Faulty, _, _>::new(Mistake::Panics);
-        simulation.with_clients(vec![FaultyClient]).run(scenario, seed, watcher)
+        simulation
+            .with_clients(vec![FaultyClient])
+            .run(scenario, seed, watcher)
     });
     let model = Protocol::new("model", "The model panics.", |scenario, seed, watcher| {
         Simulation::<Faulty, _, _>::new(Mistake::Panics)
-            .with_clients(ServiceClient::all(DirectService, &scenario.clients, scenario.nodes))
+            .with_clients(ServiceClient::all(
+                DirectService,
+                &scenario.clients,
+                scenario.nodes,
+            ))
             .with_model(FaultyModel)
             .run(scenario, seed, watcher)
     });
@@ -221,11 +296,17 @@ fn panics_of_clients_and_models_name_no_wrong_event() {
     let (verdict, details) = run_scenario(client, &text("client"));
     assert_eq!(verdict, Verdict::Invalid);
     let is_expected = details.starts_with("at 0.000000000s: the client has no address (at ");
-    assert!(is_expected && !details.contains("while handling"), "{details}");
+    assert!(
+        is_expected && !details.contains("while handling"),
+        "{details}"
+    );
     let (verdict, details) = run_scenario(model, &text("model"));
     assert_eq!(verdict, Verdict::Invalid);
     let is_expected = details.ends_with("; while checking the history");
-    assert!(is_expected && details.contains(": the model has no rules (at "), "{details}");
+    assert!(
+        is_expected && details.contains(": the model has no rules (at "),
+        "{details}"
+    );
 }
 
 fn create_raft_simulation(scenario: &Scenario) -> Simulation<Raft, ServiceClient<KvService>, ()> {
@@ -241,20 +322,24 @@ fn admin_commands_need_a_parser() {
         faults = [{ kind = 'admin', command = 'campaign', target = 1, at = '2s' }]";
     let create = |run| Protocol::new("own-raft", "", run).with_admin_commands(RaftAdmin::COMMANDS);
     let complete = create(|scenario, seed, watcher| {
-        create_raft_simulation(scenario).with_admin_commands(RaftAdmin::parse).run(scenario, seed, watcher)
+        create_raft_simulation(scenario)
+            .with_admin_commands(RaftAdmin::parse)
+            .run(scenario, seed, watcher)
     });
     let (verdict, details) = run_scenario(complete, text);
     assert_eq!(verdict, Verdict::Valid, "{details}");
-    let incomplete =
-        create(|scenario, seed, watcher| create_raft_simulation(scenario).run(scenario, seed, watcher));
+    let incomplete = create(|scenario, seed, watcher| {
+        create_raft_simulation(scenario).run(scenario, seed, watcher)
+    });
     let (verdict, details) = run_scenario(incomplete, text);
     assert_eq!(verdict, Verdict::Invalid);
-    let expected = "fault 1 (`admin`): `Simulation::with_admin_commands` sets no parser for `campaign`";
+    let expected =
+        "fault 1 (`admin`): `Simulation::with_admin_commands` sets no parser for `campaign`";
     assert!(details.contains(expected), "{details}");
 }
 
-/// A short message can model a large payload, such as a snapshot. `limits.message_bytes` protects the memory of the
-/// simulator, so it applies to the content and not to the declared size.
+/// A short message can model a large payload, such as a snapshot. `limits.message_bytes` protects
+/// the memory of the simulator, so it applies to the content and not to the declared size.
 #[test]
 fn enormous_messages_stay_in_transit() {
     assert_eq!(run_mistake("faulty/huge").0, Verdict::Valid);
@@ -266,7 +351,8 @@ struct Text(Vec<u8>);
 
 impl Payload for Text {}
 
-/// Node 0 sends a message every millisecond. The receiver sends each message back with twice the length.
+/// Node 0 sends a message every millisecond. The receiver sends each message back with twice the
+/// length.
 struct Gossip;
 
 impl Process for Gossip {
@@ -295,7 +381,13 @@ impl Process for Gossip {
         ctx.send(from, Text(text.repeat(2)));
     }
 
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
 }
@@ -306,7 +398,10 @@ fn growing_messages_end_the_run() {
     let gossip = Protocol::new("gossip", "Messages grow.", |scenario, seed, watcher| {
         Simulation::<Gossip, _, _>::new(()).run(scenario, seed, watcher)
     });
-    for (latency, duration, limit) in [("1ms", "12ms", "message_bytes"), ("1s", "500ms", "transit_bytes")] {
+    for (latency, duration, limit) in [
+        ("1ms", "12ms", "message_bytes"),
+        ("1s", "500ms", "transit_bytes"),
+    ] {
         let text = format!(
             "protocol = 'gossip'
             nodes = 2
@@ -318,6 +413,9 @@ fn growing_messages_end_the_run() {
         let (verdict, details) = run_scenario(gossip, &text);
         assert_eq!(verdict, Verdict::Unknown, "{details}");
         assert!(details.contains("the run was cut short at 0."), "{details}");
-        assert!(details.contains(&format!("from n0: see `limits.{limit}`")), "{details}");
+        assert!(
+            details.contains(&format!("from n0: see `limits.{limit}`")),
+            "{details}"
+        );
     }
 }

@@ -9,7 +9,11 @@ use atropos::run::Outcome;
 use atropos::scenario::{Scenario, Source, read};
 
 fn scenario(text: &str) -> Scenario {
-    let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
     read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)))
 }
 
@@ -26,36 +30,95 @@ fn random_schedule(seed: u64) -> String {
         "{ pareto = { min = \"1ms\", alpha = 1.2 } }",
     ]);
     let _ = writeln!(text, "[network]\nlatency = {latency}");
-    let _ = writeln!(text, "loss = {}\nduplicate = {}", pick(&["0.0", "0.02", "0.2"]), pick(&["0.0", "0.1"]));
-    // On a FIFO link, one message with a heavy-tailed latency delays all later messages, possibly for minutes.
-    let fifo = if latency.contains("pareto") { "false" } else { "true" };
+    let _ = writeln!(
+        text,
+        "loss = {}\nduplicate = {}",
+        pick(&["0.0", "0.02", "0.2"]),
+        pick(&["0.0", "0.1"])
+    );
+    // On a FIFO link, one message with a heavy-tailed latency delays all later messages, possibly
+    // for minutes.
+    let fifo = if latency.contains("pareto") {
+        "false"
+    } else {
+        "true"
+    };
     let _ = writeln!(text, "fifo = {}", pick(&[fifo, "false"]));
-    let sync = pick(&["\"0s\"", "\"1ms\"", "{ exponential = { min = \"0.1ms\", mean = \"10ms\" } }"]);
-    let _ = writeln!(text, "[disk]\nsync = {sync}\ntorn = {}", pick(&["0.0", "1.0"]));
-    let think = pick(&["\"0.5ms\"", "\"5ms\"", "{ exponential = { min = \"1ms\", mean = \"30ms\" } }"]);
-    let _ = writeln!(text, "[clients]\ncount = {}\nthink = {think}", pick(&["1", "4", "9"]));
-    let _ = writeln!(text, "keys = {}\ntimeout = \"{}\"", pick(&["1", "3"]), pick(&["300ms", "2s"]));
+    let sync = pick(&[
+        "\"0s\"",
+        "\"1ms\"",
+        "{ exponential = { min = \"0.1ms\", mean = \"10ms\" } }",
+    ]);
+    let _ = writeln!(
+        text,
+        "[disk]\nsync = {sync}\ntorn = {}",
+        pick(&["0.0", "1.0"])
+    );
+    let think = pick(&[
+        "\"0.5ms\"",
+        "\"5ms\"",
+        "{ exponential = { min = \"1ms\", mean = \"30ms\" } }",
+    ]);
+    let _ = writeln!(
+        text,
+        "[clients]\ncount = {}\nthink = {think}",
+        pick(&["1", "4", "9"])
+    );
+    let _ = writeln!(
+        text,
+        "keys = {}\ntimeout = \"{}\"",
+        pick(&["1", "3"]),
+        pick(&["300ms", "2s"])
+    );
     let _ = writeln!(text, "[raft]\nmax_entries = {}", pick(&["1", "4", "64"]));
     let _ = writeln!(text, "max_in_flight = {}", pick(&["1", "8", "1024"]));
     for _ in 0..4 {
         let every = pick(&["230ms", "700ms", "1900ms", "5s"]);
         let lasts = pick(&["1ms", "90ms", "400ms", "3s"]);
-        let target = pick(&["\"leader\"", "\"random\"", "\"minority\"", "\"next\"", "\"all\"", "0"]);
+        let target = pick(&[
+            "\"leader\"",
+            "\"random\"",
+            "\"minority\"",
+            "\"next\"",
+            "\"all\"",
+            "0",
+        ]);
         // `minority` selects no node in a cluster of one or two, which atropos rejects.
         let is_empty = target == "\"minority\"" && ["1", "2"].contains(&&*nodes);
-        let target = if is_empty { "\"random\"".to_owned() } else { target };
-        let fault = match pick(&["crash", "pause", "isolate", "drop", "delay", "duplicate", "campaign"])
-            .as_str()
+        let target = if is_empty {
+            "\"random\"".to_owned()
+        } else {
+            target
+        };
+        let fault = match pick(&[
+            "crash",
+            "pause",
+            "isolate",
+            "drop",
+            "delay",
+            "duplicate",
+            "campaign",
+        ])
+        .as_str()
         {
             "isolate" if nodes == "1" => "kind = \"heal\"".to_owned(),
             "isolate" => {
                 // atropos rejects a partition that isolates all nodes.
-                let target = if target == "\"all\"" || target == "0" { "\"random\"" } else { &target };
+                let target = if target == "\"all\"" || target == "0" {
+                    "\"random\""
+                } else {
+                    &target
+                };
                 format!("kind = \"partition\"\nisolate = {target}\nfor = \"{lasts}\"")
             }
-            kind @ ("drop" | "duplicate") => format!("kind = \"{kind}\"\nmessage = \"Appended\"\ncount = 20"),
-            "delay" => "kind = \"delay\"\nmessage = \"AppendEntries\"\ncount = 30\nby = \"500ms\"".to_owned(),
-            "campaign" => "kind = \"admin\"\ncommand = \"campaign\"\ntarget = \"random\"".to_owned(),
+            kind @ ("drop" | "duplicate") => {
+                format!("kind = \"{kind}\"\nmessage = \"Appended\"\ncount = 20")
+            }
+            "delay" => "kind = \"delay\"\nmessage = \"AppendEntries\"\ncount = 30\nby = \"500ms\""
+                .to_owned(),
+            "campaign" => {
+                "kind = \"admin\"\ncommand = \"campaign\"\ntarget = \"random\"".to_owned()
+            }
             kind => format!("kind = \"{kind}\"\ntarget = {target}\nfor = \"{lasts}\""),
         };
         let _ = writeln!(text, "[[faults]]\nevery = \"{every}\"\n{fault}");
@@ -67,8 +130,12 @@ fn assert_valid(seeds: std::ops::Range<u64>) {
     let (mut progress, mut total) = (0, 0);
     for seed in seeds {
         let text = random_schedule(seed);
-        let Outcome { verdict, checks, operations, .. } =
-            registry::run(&scenario(&text), Seed(seed), &mut ());
+        let Outcome {
+            verdict,
+            checks,
+            operations,
+            ..
+        } = registry::run(&scenario(&text), Seed(seed), &mut ());
         assert_ne!(verdict, Verdict::Invalid, "seed {seed}: {checks:?}\n{text}");
         progress += u64::from(operations.ok > 20);
         total += 1;
@@ -99,8 +166,8 @@ fn raft_tolerates_10000_random_fault_schedules() {
     assert_valid(1_000..11_000);
 }
 
-/// Adds four random node and disk faults to `text`. A rolling restart restarts nodes that fail-stopped after a disk
-/// error.
+/// Adds four random node and disk faults to `text`. A rolling restart restarts nodes that
+/// fail-stopped after a disk error.
 fn with_node_and_disk_faults(text: &str, seed: u64) -> String {
     let mut draws = RandomStream::new(Seed(seed), RandomStreamId::Nemesis(1));
     let mut pick = |among: &[&str]| among[draws.below(among.len() as u64) as usize].to_owned();
@@ -125,15 +192,26 @@ fn with_node_and_disk_faults(text: &str, seed: u64) -> String {
         ])
         .as_str()
         {
-            "slow_disk" => format!("kind = \"slow_disk\"\ntarget = {target}\nfor = \"{lasts}\"\nfactor = 30"),
+            "slow_disk" => {
+                format!("kind = \"slow_disk\"\ntarget = {target}\nfor = \"{lasts}\"\nfactor = 30")
+            }
             "fail_sync" => format!("kind = \"fail_sync\"\ntarget = {target}\ncount = 2"),
             // Explicit node numbers bypass the limit for damaged disks, so the target is random.
             kind @ ("bit_rot" | "replace") => format!("kind = \"{kind}\"\ntarget = \"random\""),
             "slow_node" => {
-                format!("kind = \"slow_node\"\ntarget = {target}\nfor = \"{lasts}\"\nservice_time = \"2ms\"")
+                format!(
+                    "kind = \"slow_node\"\n\
+                     target = {target}\n\
+                     for = \"{lasts}\"\n\
+                     service_time = \"2ms\""
+                )
             }
             "crash_loop" => format!(
-                "kind = \"crash_loop\"\ntarget = {target}\nfor = \"{lasts}\"\ntimes = 2\nup = \"100ms\""
+                "kind = \"crash_loop\"\n\
+                 target = {target}\n\
+                 for = \"{lasts}\"\n\
+                 times = 2\n\
+                 up = \"100ms\""
             ),
             kind => format!("kind = \"{kind}\"\ntarget = {target}\nfor = \"{lasts}\""),
         };
@@ -146,13 +224,21 @@ fn assert_valid_with_node_and_disk_faults(seeds: std::ops::Range<u64>) {
     let (mut hits, mut total) = (0, 0);
     for seed in seeds {
         let text = with_node_and_disk_faults(&random_schedule(seed), seed);
-        let Outcome { verdict, checks, counters, .. } = registry::run(&scenario(&text), Seed(seed), &mut ());
+        let Outcome {
+            verdict,
+            checks,
+            counters,
+            ..
+        } = registry::run(&scenario(&text), Seed(seed), &mut ());
         assert_ne!(verdict, Verdict::Invalid, "seed {seed}: {checks:?}\n{text}");
         let disk_errors = counters.syncs_failed + counters.writes_refused + counters.records_rotted;
         hits += u64::from(disk_errors + counters.disks_lost > 0);
         total += 1;
     }
-    assert!(hits * 2 > total, "only {hits} of {total} schedules damaged a disk");
+    assert!(
+        hits * 2 > total,
+        "only {hits} of {total} schedules damaged a disk"
+    );
 }
 
 #[test]
@@ -167,8 +253,9 @@ fn raft_tolerates_5000_node_and_disk_fault_schedules() {
     assert_valid_with_node_and_disk_faults(1_000..6_000);
 }
 
-/// Whether an operation succeeds in the last 2 s of the 20 s run. Faults start before 8 s, and restarts before 15 s.
-/// Returns `None` if message loss exceeds 10%, since recovery may then take longer.
+/// Whether an operation succeeds in the last 2 s of the 20 s run. Faults start before 8 s, and
+/// restarts before 15 s. Returns `None` if message loss exceeds 10%, since recovery may then take
+/// longer.
 fn recovers_after_faults(text: &str, seed: u64) -> Option<bool> {
     let mut scenario = scenario(text);
     if scenario.network.links.loss > atropos::base::Probability::new(0.1).unwrap() {
@@ -178,7 +265,9 @@ fn recovers_after_faults(text: &str, seed: u64) -> Option<bool> {
         "rolling_restart" => 15_000_000_000,
         _ => 8_000_000_000,
     };
-    scenario.faults.retain(|fault| fault.when.find_earliest_occurrence().as_ns() < until(fault));
+    scenario
+        .faults
+        .retain(|fault| fault.when.find_earliest_occurrence().as_ns() < until(fault));
     let outcome = registry::run(&scenario, Seed(seed), &mut ());
     Some(outcome.history.events.iter().any(|event| {
         event.kind == atropos::history::Kind::Ok
@@ -207,10 +296,16 @@ fn raft_serves_clients_after_node_and_disk_faults() {
         let text = text.replace("[[faults]]\n", "[[faults]]\nuntil = \"8s\"\n");
         // Restarts continue after the other faults end, to restart fail-stopped nodes.
         let restarts = "kind = \"rolling_restart\"\n";
-        let text =
-            text.replace(&format!("until = \"8s\"\n{restarts}"), &format!("until = \"15s\"\n{restarts}"));
+        let text = text.replace(
+            &format!("until = \"8s\"\n{restarts}"),
+            &format!("until = \"15s\"\n{restarts}"),
+        );
         let recovers = recovers_after_faults(&text, seed);
-        assert_ne!(recovers, Some(false), "seed {seed}: no successful operation in the last 2 s\n{text}");
+        assert_ne!(
+            recovers,
+            Some(false),
+            "seed {seed}: no successful operation in the last 2 s\n{text}"
+        );
         with_verdict += u64::from(recovers.is_some());
     }
     assert!(with_verdict > 40);

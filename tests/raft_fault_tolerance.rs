@@ -1,13 +1,16 @@
-//! Raft tolerates each fault in its declared list, one at a time and at high intensity. The scenarios are in
-//! `scenarios/faults/`. The default tests run a few seeds. The following command runs 5,000 seeds of each scenario and
-//! compares the results with `results/reference/faults.csv`:
+//! Raft tolerates each fault in its declared list, one at a time and at high intensity. The
+//! scenarios are in `scenarios/faults/`. The default tests run a few seeds. The following command
+//! runs 5,000 seeds of each scenario and compares the results with `results/reference/faults.csv`:
 //!
 //! ```sh
 //! cargo test --release --test raft_fault_tolerance -- --ignored
 //! ```
 //!
 //! It takes 15 minutes of processor time. `ATROPOS_BLESS=1` updates the file.
-#![expect(clippy::disallowed_methods, reason = "reads ATROPOS_BLESS from the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "reads ATROPOS_BLESS from the environment"
+)]
 
 mod folder;
 mod shipped;
@@ -41,38 +44,70 @@ fn root() -> &'static Path {
 
 /// All scenarios in `scenarios/faults/`, sorted by name.
 fn scenarios() -> Vec<(String, Scenario)> {
-    let names = shipped::names().into_iter().filter(|name| name.starts_with("faults/"));
-    let load = |name: String| (name["faults/".len()..].to_owned(), shipped::scenario(&name, &[]));
+    let names = shipped::names()
+        .into_iter()
+        .filter(|name| name.starts_with("faults/"));
+    let load = |name: String| {
+        (
+            name["faults/".len()..].to_owned(),
+            shipped::scenario(&name, &[]),
+        )
+    };
     names.map(load).collect()
 }
 
 fn scenarios_with_faults() -> Vec<(String, Scenario)> {
-    scenarios().into_iter().filter(|(name, _)| !BASES.contains(&&**name)).collect()
+    scenarios()
+        .into_iter()
+        .filter(|(name, _)| !BASES.contains(&&**name))
+        .collect()
 }
 
 /// Every run is valid and makes progress, and the fault takes effect in most runs.
 #[test]
 fn raft_tolerates_each_fault_alone() {
     for (name, scenario) in scenarios_with_faults() {
-        assert_eq!(scenario.sometimes.len(), 1, "{name} must expect one effect of its fault");
+        assert_eq!(
+            scenario.sometimes.len(),
+            1,
+            "{name} must expect one effect of its fault"
+        );
         let mut seen = 0;
         for seed in (0..5).map(Seed) {
             let outcome = registry::run(&scenario, seed, &mut ());
-            assert_eq!(outcome.verdict, Verdict::Valid, "{name} seed {seed}: {:?}", outcome.checks);
-            assert!(outcome.operations.ok >= 40, "{name} seed {seed}: {:?}", outcome.operations);
+            assert_eq!(
+                outcome.verdict,
+                Verdict::Valid,
+                "{name} seed {seed}: {:?}",
+                outcome.checks
+            );
+            assert!(
+                outcome.operations.ok >= 40,
+                "{name} seed {seed}: {:?}",
+                outcome.operations
+            );
             seen += u32::from(RunResults::new(&scenario, &outcome, &[]).sometimes[0].seen);
         }
-        assert!(seen >= 3, "{name}: {:?} in {seen} of 5 runs", scenario.sometimes);
+        assert!(
+            seen >= 3,
+            "{name}: {:?} in {seen} of 5 runs",
+            scenario.sometimes
+        );
     }
 }
 
-/// The scenarios cover exactly the declared kinds of fault, including every partition shape and link effect.
+/// The scenarios cover exactly the declared kinds of fault, including every partition shape and
+/// link effect.
 #[test]
 fn every_fault_that_raft_tolerates_has_a_scenario() {
     let (mut kinds, mut shapes, mut effects) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let mut settings = BTreeSet::new();
     for (_, scenario) in scenarios_with_faults() {
-        kinds.extend(FaultCoverage::list_injected_faults(&scenario).iter().map(|fault| fault.kind));
+        kinds.extend(
+            FaultCoverage::list_injected_faults(&scenario)
+                .iter()
+                .map(|fault| fault.kind),
+        );
         for fault in &scenario.faults {
             kinds.insert(fault.action.kind());
             match &fault.action {
@@ -99,9 +134,22 @@ fn every_fault_that_raft_tolerates_has_a_scenario() {
         settings.extend(scenario.network.links.buffer.map(|_| "buffer"));
     }
     assert_eq!(kinds, TOLERATED_FAULTS.iter().copied().collect());
-    let all = ["bridge", "chain", "groups", "isolate", "mesh", "one_way_from", "random", "ring", "star"];
+    let all = [
+        "bridge",
+        "chain",
+        "groups",
+        "isolate",
+        "mesh",
+        "one_way_from",
+        "random",
+        "ring",
+        "star",
+    ];
     assert_eq!(shapes, all.into());
-    assert_eq!(effects, ["loss", "duplicate", "corrupt", "reorder", "bandwidth"].into());
+    assert_eq!(
+        effects,
+        ["loss", "duplicate", "corrupt", "reorder", "bandwidth"].into()
+    );
     assert_eq!(settings, ["offset", "drift", "poll", "buffer"].into());
 }
 
@@ -110,8 +158,15 @@ fn row(name: &str, summary: &Value) -> String {
     let number = |value: &Value| value.as_u64().unwrap_or_else(|| panic!("{name}: {value}"));
     let median = |of: &str| number(&summary["coverage"][of]["median"]);
     let valid = number(&summary["valid"]);
-    assert_eq!((number(&summary["invalid"]), number(&summary["panics"])), (0, 0), "{name}: {summary}");
-    assert!(valid as f64 >= MIN_VALID * SEEDS as f64, "{name}: only {valid} are valid");
+    assert_eq!(
+        (number(&summary["invalid"]), number(&summary["panics"])),
+        (0, 0),
+        "{name}: {summary}"
+    );
+    assert!(
+        valid as f64 >= MIN_VALID * SEEDS as f64,
+        "{name}: only {valid} are valid"
+    );
     let sight = &summary["sometimes"][0];
     let (effect, hits, runs) = match sight["sight"].as_str() {
         None => ("", String::new(), String::new()),
@@ -122,10 +177,20 @@ fn row(name: &str, summary: &Value) -> String {
                 "{name}: {effect} in {runs} runs"
             );
             let hits = summary["coverage"][effect]["median"].as_u64();
-            (effect, hits.map_or_else(String::new, |hits| hits.to_string()), runs.to_string())
+            (
+                effect,
+                hits.map_or_else(String::new, |hits| hits.to_string()),
+                runs.to_string(),
+            )
         }
     };
-    let events = ["operations_ok", "leader_terms", "leaders_deposed", "conflicts"].map(median);
+    let events = [
+        "operations_ok",
+        "leader_terms",
+        "leaders_deposed",
+        "conflicts",
+    ]
+    .map(median);
     let [ok, terms, deposed, conflicts] = events;
     format!("{name},{SEEDS},{valid},{ok},{terms},{deposed},{conflicts},{effect},{hits},{runs}\n")
 }
@@ -136,9 +201,18 @@ const HEADER: &str = "scenario,seeds,valid,operations_ok,leader_terms,leaders_de
 fn faults_csv_has_a_row_for_each_scenario() {
     let table = fs::read_to_string(root().join("results/reference/faults.csv")).unwrap();
     let rows: Vec<&str> = table.strip_prefix(HEADER).unwrap().lines().collect();
-    let names: Vec<&str> = rows.iter().map(|row| row.split(',').next().unwrap()).collect();
+    let names: Vec<&str> = rows
+        .iter()
+        .map(|row| row.split(',').next().unwrap())
+        .collect();
     let scenarios = scenarios();
-    assert_eq!(names, scenarios.iter().map(|(name, _)| &**name).collect::<Vec<_>>());
+    assert_eq!(
+        names,
+        scenarios
+            .iter()
+            .map(|(name, _)| &**name)
+            .collect::<Vec<_>>()
+    );
 }
 
 #[test]
@@ -149,7 +223,16 @@ fn raft_fault_sweeps_match_reference_results() {
     let out = results.0.to_str().unwrap();
     let swept = Command::new(env!("CARGO_BIN_EXE_atropos"))
         .current_dir(root())
-        .args(["sweep", "scenarios/faults", "--quiet", "--require-coverage", "--seeds", &seeds, "--out", out])
+        .args([
+            "sweep",
+            "scenarios/faults",
+            "--quiet",
+            "--require-coverage",
+            "--seeds",
+            &seeds,
+            "--out",
+            out,
+        ])
         .output()
         .unwrap();
     let stdout = String::from_utf8(swept.stdout).unwrap();

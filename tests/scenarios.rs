@@ -23,8 +23,12 @@ const ARANGODB: [&str; 2] = ["arangodb/", "compare/arangodb-"];
 
 /// All shipped scenarios, with their names.
 fn all() -> Vec<(String, Scenario)> {
-    let contestants = shipped::names().into_iter().flat_map(|name| shipped::contestants(&name, &[]));
-    contestants.map(|contestant| (contestant.scenario.name.clone(), contestant.scenario)).collect()
+    let contestants = shipped::names()
+        .into_iter()
+        .flat_map(|name| shipped::contestants(&name, &[]));
+    contestants
+        .map(|contestant| (contestant.scenario.name.clone(), contestant.scenario))
+        .collect()
 }
 
 #[test]
@@ -33,8 +37,12 @@ fn every_scenario_parses_and_has_a_description() {
     assert!(all.len() >= 6);
     for (name, scenario) in all {
         assert!(scenario.description.is_some(), "{name} has no description");
-        // A scenario without a bug may expect `invalid` if no correct protocol tolerates its faults.
-        let fatal = scenario.expect.as_ref().is_some_and(|expect| expect.verdict == "invalid");
+        // A scenario without a bug may expect `invalid` if no correct protocol tolerates its
+        // faults.
+        let fatal = scenario
+            .expect
+            .as_ref()
+            .is_some_and(|expect| expect.verdict == "invalid");
         let must_fail = !scenario.bugs.is_empty() || fatal;
         let is_canary = CANARIES.iter().any(|folder| name.starts_with(folder));
         let may_lose = name.starts_with(LOSSES) || name.starts_with(ARANGODB[0]);
@@ -50,8 +58,9 @@ fn every_scenario_parses_and_has_a_description() {
     }
 }
 
-/// `tests/raft_fault_tolerance.rs` runs the scenarios in `faults/`. The tests in `papers/` and `losses/` run those in
-/// the folders of the same name. `tests/sharded.rs` runs the thousand groups of `compare/heartbeats`.
+/// `tests/raft_fault_tolerance.rs` runs the scenarios in `faults/`. The tests in `papers/` and
+/// `losses/` run those in the folders of the same name. `tests/sharded.rs` runs the thousand groups
+/// of `compare/heartbeats`.
 fn assert_scenarios_pass(seeds: Range<u64>) {
     for (name, mut scenario) in all() {
         if CANARIES
@@ -65,11 +74,17 @@ fn assert_scenarios_pass(seeds: Range<u64>) {
         scenario.duration = SimDuration::from_secs(20);
         let count_operations = |seed| {
             let outcome = registry::run(&scenario, Seed(seed), &mut ());
-            assert_eq!(outcome.verdict, Verdict::Valid, "{name} seed {seed}: {:?}", outcome.checks);
+            assert_eq!(
+                outcome.verdict,
+                Verdict::Valid,
+                "{name} seed {seed}: {:?}",
+                outcome.checks
+            );
             outcome.operations.ok
         };
         let operations: Vec<u64> = seeds.clone().map(count_operations).collect();
-        // A hunt has few operations outside its faults, and its faults can prevent nearly all of them.
+        // A hunt has few operations outside its faults, and its faults can prevent nearly all of
+        // them.
         let has_enough = match name.starts_with("hunt/") {
             true => operations.len() < 4 || operations.iter().sum::<u64>() > 400,
             false => operations.iter().all(|ok| *ok > 100),
@@ -98,43 +113,87 @@ fn forgotten_vote_is_detected_within_200_seeds() {
         let outcome = registry::run(&scenario, seed, &mut ());
         outcome.violation().cloned()
     });
-    assert_eq!(caught.expect("caught within 200 seeds").name, "election-safety");
+    assert_eq!(
+        caught.expect("caught within 200 seeds").name,
+        "election-safety"
+    );
     // Without the bug, the same seeds pass.
-    let correct = Scenario { bugs: Vec::new(), ..scenario };
+    let correct = Scenario {
+        bugs: Vec::new(),
+        ..scenario
+    };
     for seed in (0..20).map(Seed) {
         let outcome = registry::run(&correct, seed, &mut ());
-        assert!(outcome.violation().is_none(), "seed {seed}: {:?}", outcome.violation());
+        assert!(
+            outcome.violation().is_none(),
+            "seed {seed}: {:?}",
+            outcome.violation()
+        );
     }
 }
 
-/// Each canary fails with its own seed, and with another seed below 200. Without its bug, 20 seeds pass.
+/// Each canary fails with its own seed, and with another seed below 200. Without its bug, 20 seeds
+/// pass.
 #[test]
 fn disk_fault_canaries_fail_within_200_seeds() {
-    for name in ["amnesia", "ignores-damage", "ignores-failed-sync", "lying-disk"] {
+    for name in [
+        "amnesia",
+        "ignores-damage",
+        "ignores-failed-sync",
+        "lying-disk",
+    ] {
         let scenario = shipped::scenario(&format!("canary/raft-{name}"), &[]);
         let outcome = registry::run(&scenario, scenario.seed, &mut ());
-        assert_eq!(outcome.verdict, Verdict::Invalid, "{name}: the scenario's own seed");
-        let caught = |seed| registry::run(&scenario, Seed(seed), &mut ()).violation().is_some();
+        assert_eq!(
+            outcome.verdict,
+            Verdict::Invalid,
+            "{name}: the scenario's own seed"
+        );
+        let caught = |seed| {
+            registry::run(&scenario, Seed(seed), &mut ())
+                .violation()
+                .is_some()
+        };
         assert!((1..200).any(caught), "{name}: not caught within 200 seeds");
-        let correct = Scenario { bugs: Vec::new(), ..scenario };
+        let correct = Scenario {
+            bugs: Vec::new(),
+            ..scenario
+        };
         if name == "lying-disk" {
             continue;
         }
         for seed in (0..20).map(Seed) {
             let outcome = registry::run(&correct, seed, &mut ());
-            assert!(outcome.violation().is_none(), "{name} seed {seed}: {:?}", outcome.violation());
+            assert!(
+                outcome.violation().is_none(),
+                "{name} seed {seed}: {:?}",
+                outcome.violation()
+            );
         }
     }
 }
 
 /// The scenario of `bug`, and the checks that detect it according to `docs/faults/`.
-fn scenario_of<'a>(bug: &str, scenarios: &'a [(String, Scenario)], docs: &'a str) -> (&'a Scenario, &'a str) {
+fn scenario_of<'a>(
+    bug: &str,
+    scenarios: &'a [(String, Scenario)],
+    docs: &'a str,
+) -> (&'a Scenario, &'a str) {
     let (_, short) = bug.split_once('/').unwrap();
     let named = |(name, _): &&(String, Scenario)| *name == format!("bugs/{bug}");
-    let (_, scenario) = scenarios.iter().find(named).unwrap_or_else(|| panic!("{bug} has no scenario"));
-    assert_eq!(scenario.bugs, [bug], "the scenario of {bug} enables only this bug");
+    let (_, scenario) = scenarios
+        .iter()
+        .find(named)
+        .unwrap_or_else(|| panic!("{bug} has no scenario"));
+    assert_eq!(
+        scenario.bugs,
+        [bug],
+        "the scenario of {bug} enables only this bug"
+    );
     let names = [short, bug].map(|name| format!("| `{name}` |"));
-    let row = docs.lines().find(|line| names.iter().any(|name| line.contains(name)));
+    let row = docs
+        .lines()
+        .find(|line| names.iter().any(|name| line.contains(name)));
     let row = row.unwrap_or_else(|| panic!("{bug} has no row in its page in docs/faults/"));
     (scenario, row.split('|').nth(3).unwrap())
 }
@@ -147,16 +206,29 @@ fn count_detections(
     correct_seeds: u64,
     seeds: Range<u64>,
 ) -> Vec<(&'static str, usize)> {
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("docs/faults/{protocol}-bugs.md"));
+    let docs =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("docs/faults/{protocol}-bugs.md"));
     let (docs, shipped) = (fs::read_to_string(docs).unwrap(), all());
     let count_one = |bug: &'static str| {
         let (scenario, checks) = scenario_of(bug, &shipped, &docs);
         let caught = registry::run(scenario, scenario.seed, &mut ());
-        let caught = caught.violation().unwrap_or_else(|| panic!("{bug}: not caught by its own seed"));
-        assert!(checks.contains(&format!("`{}`", caught.name)), "{bug} is caught by {caught:?}");
-        let catches = |seed: &u64| registry::run(scenario, Seed(*seed), &mut ()).violation().is_some();
+        let caught = caught
+            .violation()
+            .unwrap_or_else(|| panic!("{bug}: not caught by its own seed"));
+        assert!(
+            checks.contains(&format!("`{}`", caught.name)),
+            "{bug} is caught by {caught:?}"
+        );
+        let catches = |seed: &u64| {
+            registry::run(scenario, Seed(*seed), &mut ())
+                .violation()
+                .is_some()
+        };
         let catching = seeds.clone().filter(catches).count();
-        let correct = Scenario { bugs: Vec::new(), ..scenario.clone() };
+        let correct = Scenario {
+            bugs: Vec::new(),
+            ..scenario.clone()
+        };
         for seed in (scenario.seed.0..).take(correct_seeds as usize).map(Seed) {
             let outcome = registry::run(&correct, seed, &mut ());
             assert_eq!(
@@ -193,16 +265,31 @@ fn each_multi_paxos_bug_is_detected_by_its_scenario() {
 #[test]
 fn rare_primary_secondary_bugs_are_detected() {
     let shipped = all();
-    let scenarios: Vec<_> =
-        shipped.iter().filter(|(name, _)| name.starts_with("bugs/primary-secondary/")).collect();
+    let scenarios: Vec<_> = shipped
+        .iter()
+        .filter(|(name, _)| name.starts_with("bugs/primary-secondary/"))
+        .collect();
     assert!(!scenarios.is_empty());
     for (name, scenario) in scenarios {
         assert_eq!(name.strip_prefix("bugs/"), Some(scenario.bugs[0].as_str()));
-        assert!(registry::run(scenario, scenario.seed, &mut ()).violation().is_some(), "{name}");
-        let correct = Scenario { bugs: Vec::new(), ..scenario.clone() };
+        assert!(
+            registry::run(scenario, scenario.seed, &mut ())
+                .violation()
+                .is_some(),
+            "{name}"
+        );
+        let correct = Scenario {
+            bugs: Vec::new(),
+            ..scenario.clone()
+        };
         for seed in 0..4 {
             let outcome = registry::run(&correct, Seed(seed), &mut ());
-            assert_eq!(outcome.verdict, Verdict::Valid, "{name}, seed {seed}: {:?}", outcome.checks);
+            assert_eq!(
+                outcome.verdict,
+                Verdict::Valid,
+                "{name}, seed {seed}: {:?}",
+                outcome.checks
+            );
         }
     }
 }
@@ -284,11 +371,19 @@ fn fault_occurrences_match_the_run() {
             { kind = "heal", at = "2500ms" },
             { kind = "partition", isolate = 2, at = "2800ms" },
         ]"#;
-    let source = Source { path: "strikes.toml", name: "strikes".to_owned(), text };
+    let source = Source {
+        path: "strikes.toml",
+        name: "strikes".to_owned(),
+        text,
+    };
     let scenario = read(source, &registry::specs()).unwrap();
     let outcome = registry::run(&scenario, Seed(1), &mut ());
     let ms = |time: SimTime| time.as_ns() / 1_000_000;
-    let occurrences: Vec<_> = outcome.strikes.iter().map(|s| (s.kind, ms(s.at), ms(s.until))).collect();
+    let occurrences: Vec<_> = outcome
+        .strikes
+        .iter()
+        .map(|s| (s.kind, ms(s.at), ms(s.until)))
+        .collect();
     let stays = ms(SimTime::MAX);
     let expected = [
         ("crash", 500, 800),
@@ -310,15 +405,24 @@ impl Watcher for FaultLines {
     fn traces(&self) -> bool {
         true
     }
-    fn on_line(&mut self, TraceLine { time, kind, place, text, .. }: TraceLine) {
+    fn on_line(
+        &mut self,
+        TraceLine {
+            time,
+            kind,
+            place,
+            text,
+            ..
+        }: TraceLine,
+    ) {
         if ["fault", "over"].contains(&kind) {
             self.0.push((time.as_ns() / 1_000_000, kind, place, text));
         }
     }
 }
 
-/// The trace shows the selected nodes instead of `leader` or `random`. The end of the fault lists the same
-/// nodes, even if the leader has changed.
+/// The trace shows the selected nodes instead of `leader` or `random`. The end of the fault lists
+/// the same nodes, even if the leader has changed.
 #[test]
 fn trace_lists_the_nodes_of_affected_links() {
     let text = br#"
@@ -329,15 +433,27 @@ fn trace_lists_the_nodes_of_affected_links() {
             { kind = "slow_link", by = "1ms", from = "leader", to = { random = 2 }, at = "2s", for = "100ms" },
             { kind = "partition", one_way_from = "leader", one_way_to = "random", at = "3s", for = "100ms" },
         ]"#;
-    let source = Source { path: "ends.toml", name: "ends".to_owned(), text };
+    let source = Source {
+        path: "ends.toml",
+        name: "ends".to_owned(),
+        text,
+    };
     let scenario = read(source, &registry::specs()).unwrap();
     let mut lines = FaultLines::default();
     registry::run(&scenario, Seed(1), &mut lines);
     let texts: Vec<&str> = lines.0.iter().map(|(.., text)| text.as_str()).collect();
-    let [slow, over, partition] = texts[..] else { panic!("{texts:?}") };
-    assert!(slow.starts_with("slow_link [n") && slow.contains("] -> [n"), "{slow}");
+    let [slow, over, partition] = texts[..] else {
+        panic!("{texts:?}")
+    };
+    assert!(
+        slow.starts_with("slow_link [n") && slow.contains("] -> [n"),
+        "{slow}"
+    );
     assert_eq!(format!("{over}, for 100ms"), slow);
-    assert!(partition.starts_with("partition OneWay(Nodes([n"), "{partition}");
+    assert!(
+        partition.starts_with("partition OneWay(Nodes([n"),
+        "{partition}"
+    );
 }
 
 /// The trace marks the end of link and clock faults. Overlapping occurrences have one end.
@@ -355,12 +471,19 @@ fn trace_marks_the_end_of_link_and_clock_faults() {
             { kind = "slow_disk", target = 0, factor = 2, at = "3s", for = "500ms" },
             { kind = "slow_link", by = "1ms", at = "3500ms" },
         ]"#;
-    let source = Source { path: "over.toml", name: "over".to_owned(), text };
+    let source = Source {
+        path: "over.toml",
+        name: "over".to_owned(),
+        text,
+    };
     let scenario = read(source, &registry::specs()).unwrap();
     let mut lines = FaultLines::default();
     registry::run(&scenario, Seed(1), &mut lines);
-    let lines: Vec<String> =
-        lines.0.iter().map(|(ms, kind, place, text)| format!("{ms} {kind} {place} {text}")).collect();
+    let lines: Vec<String> = lines
+        .0
+        .iter()
+        .map(|(ms, kind, place, text)| format!("{ms} {kind} {place} {text}"))
+        .collect();
     let expected = [
         "1000 fault [] clog [n0] -> all: nothing leaves, for 100ms",
         "1100 over [] clog [n0] -> all: nothing leaves",

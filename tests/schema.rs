@@ -1,5 +1,5 @@
-//! Compares the JSON Schema with the scenario reader. The schema accepts every scenario that the reader accepts. It
-//! rejects invalid scenarios, except for errors that a schema cannot express.
+//! Compares the JSON Schema with the scenario reader. The schema accepts every scenario that the
+//! reader accepts. It rejects invalid scenarios, except for errors that a schema cannot express.
 
 mod schema_exceptions;
 
@@ -10,7 +10,9 @@ use atropos::base::keys::{BugSwitch, Key, KeyKind, Section};
 use atropos::base::{Draw, RandomStream, RandomStreamId, Seed};
 use atropos::reference::{Reference, Topic};
 use atropos::registry;
-use atropos::scenario::{DURATION_UNITS, Opened, ProtocolSpec, Reader, Source, convert_toml_to_json};
+use atropos::scenario::{
+    DURATION_UNITS, Opened, ProtocolSpec, Reader, Source, convert_toml_to_json,
+};
 use boon::{Compiler, SchemaIndex, Schemas};
 use schema_exceptions::ACCEPTED_BY_SCHEMA;
 
@@ -29,15 +31,22 @@ impl Validator {
     fn of(reference: &Reference) -> Validator {
         let (mut schemas, mut compiler) = (Schemas::new(), Compiler::new());
         let url = "http://localhost/scenario.schema.json";
-        compiler.add_resource(url, reference.create_json_schema()).unwrap();
-        let index = compiler.compile(url, &mut schemas).unwrap_or_else(|error| panic!("{error:#}"));
+        compiler
+            .add_resource(url, reference.create_json_schema())
+            .unwrap();
+        let index = compiler
+            .compile(url, &mut schemas)
+            .unwrap_or_else(|error| panic!("{error:#}"));
         Validator { schemas, index }
     }
 
     /// The validation error for `text` in TOML, or `None` if the schema accepts it.
     fn error(&self, text: &str) -> Option<String> {
         let json = convert_toml_to_json(text).unwrap_or_else(|| panic!("invalid TOML:\n{text}"));
-        self.schemas.validate(&json, self.index).err().map(|error| format!("{error:#}"))
+        self.schemas
+            .validate(&json, self.index)
+            .err()
+            .map(|error| format!("{error:#}"))
     }
 
     #[track_caller]
@@ -53,7 +62,10 @@ fn toml_files(folder: &Path) -> Vec<PathBuf> {
         let path = entry.unwrap().path();
         if path.is_dir() {
             found.extend(toml_files(&path));
-        } else if path.extension().is_some_and(|extension| extension == "toml") {
+        } else if path
+            .extension()
+            .is_some_and(|extension| extension == "toml")
+        {
             found.push(path);
         }
     }
@@ -65,16 +77,28 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Whether the reader accepts `text`. Every extended file contains only a protocol, and `regions.csv` one region.
+/// Whether the reader accepts `text`. Every extended file contains only a protocol, and
+/// `regions.csv` one region.
 fn reader_accepts(text: &str) -> bool {
     let specs = registry::specs();
     let base = format!("protocol = \"{}\"\n", specs[0].name).into_bytes();
     let matrix = b"from,to,rtt_ms_avg\neu-west-1,eu-west-1,0.5\n";
     let open = move |path: &str, _: &str| {
-        let text = if path == "regions.csv" { matrix.to_vec() } else { base.clone() };
-        Ok(Opened { path: path.to_owned(), text })
+        let text = if path == "regions.csv" {
+            matrix.to_vec()
+        } else {
+            base.clone()
+        };
+        Ok(Opened {
+            path: path.to_owned(),
+            text,
+        })
     };
-    let source = Source { path: "a.toml", name: "a".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "a.toml",
+        name: "a".to_owned(),
+        text: text.as_bytes(),
+    };
     Reader::new(&specs).opener(&open).read(source).is_ok()
 }
 
@@ -87,9 +111,17 @@ fn shipped_scenarios_match_and_reference_the_schema() {
         let text = fs::read_to_string(&path).unwrap();
         validator.accepts(&text);
         let first = text.lines().next().unwrap();
-        let named = first.strip_prefix("#:schema ").unwrap_or_else(|| panic!("{}: {first}", path.display()));
+        let named = first
+            .strip_prefix("#:schema ")
+            .unwrap_or_else(|| panic!("{}: {first}", path.display()));
         let schema = path.parent().unwrap().join(named).canonicalize();
-        assert_eq!(schema.unwrap(), root().join("docs/scenario.schema.json").canonicalize().unwrap());
+        assert_eq!(
+            schema.unwrap(),
+            root()
+                .join("docs/scenario.schema.json")
+                .canonicalize()
+                .unwrap()
+        );
     }
 }
 
@@ -119,8 +151,12 @@ fn complete_scenario(reference: &Reference, example: &str) -> String {
         return example.to_owned();
     }
     let of = |name: &str| format!("protocol = \"{name}\"\n{example}");
-    let mut all = reference.protocols().iter().map(|protocol| of(protocol.name));
-    all.find(|text| reader_accepts(text)).unwrap_or_else(|| of(reference.protocols()[0].name))
+    let mut all = reference
+        .protocols()
+        .iter()
+        .map(|protocol| of(protocol.name));
+    all.find(|text| reader_accepts(text))
+        .unwrap_or_else(|| of(reference.protocols()[0].name))
 }
 
 #[test]
@@ -153,13 +189,19 @@ fn schema_rejects_invalid_scenarios() {
         "protocol = \"raft\"\n[network]\nlos = 0.5",
         "protocol = \"raft\"\n[network]\nfifo = \"yes\"",
         "protocol = \"raft\"\n[network]\nlatency = { uniform = [\"1ms\"] }",
-        "protocol = \"raft\"\n[network]\nlatency = { uniform = [\"1ms\", \"2ms\"], pareto = { min = \"1ms\", alpha = 1 } }",
+        "protocol = \"raft\"\n\
+         [network]\n\
+         latency = { uniform = [\"1ms\", \"2ms\"], pareto = { min = \"1ms\", alpha = 1 } }",
         "protocol = \"raft\"\n[network]\nlatency = { pareto = { min = \"1ms\", alpha = 0 } }",
         "protocol = \"raft\"\n[network]\nlatency = { normal = [\"1ms\", \"2ms\"] }",
         "protocol = \"raft\"\n[topology]\nnodes = []",
         "protocol = \"raft\"\n[topology]\nnodes = [\"eu/a/r1/u2\"]",
         "protocol = \"raft\"\n[topology]\nnodes = [\"eu\"]\nmatrix = \"\"",
-        "protocol = \"raft\"\n[topology]\nnodes = [\"eu\"]\n[topology.route]\nbetween = [\"eu\", \"us\"]",
+        "protocol = \"raft\"\n\
+         [topology]\n\
+         nodes = [\"eu\"]\n\
+         [topology.route]\n\
+         between = [\"eu\", \"us\"]",
         "protocol = \"raft\"\n[network]\nlatency = { empirical = 1 }",
         "protocol = \"raft\"\n[[network.link]]\nfrom = []",
         "protocol = \"raft\"\n[[network.link]]\nfrom = [1, 1]",
@@ -173,16 +215,36 @@ fn schema_rejects_invalid_scenarios() {
         "protocol = \"raft\"\n[[faults]]\nkind = \"crash\"\nat = \"1s\"",
         "protocol = \"raft\"\n[[faults]]\nkind = \"crash\"\ntarget = \"leader\"",
         "protocol = \"raft\"\n[[faults]]\nkind = \"crash\"\ntarget = \"boss\"\nat = \"1s\"",
-        "protocol = \"raft\"\n[[faults]]\nkind = \"crash\"\ntarget = \"leader\"\nat = \"1s\"\ngroups = [[0], [1]]",
+        "protocol = \"raft\"\n\
+         [[faults]]\n\
+         kind = \"crash\"\n\
+         target = \"leader\"\n\
+         at = \"1s\"\n\
+         groups = [[0], [1]]",
         "protocol = \"raft\"\n[[faults]]\nkind = \"heal\"\nfor = \"1s\"\nat = \"1s\"",
         "protocol = \"raft\"\n[[faults]]\nkind = \"partition\"\nat = \"1s\"",
         "protocol = \"raft\"\n[[faults]]\nkind = \"partition\"\nat = \"1s\"\ngroups = [[0]]",
-        "protocol = \"raft\"\n[[faults]]\nkind = \"partition\"\nat = \"1s\"\nisolate = 0\ngroups = [[0], [1]]",
+        "protocol = \"raft\"\n\
+         [[faults]]\n\
+         kind = \"partition\"\n\
+         at = \"1s\"\n\
+         isolate = 0\n\
+         groups = [[0], [1]]",
         "protocol = \"raft\"\n[[faults]]\nkind = \"partition\"\nat = \"1s\"\none_way_from = [0]",
-        "protocol = \"raft\"\n[[faults]]\nkind = \"partition\"\nat = \"1s\"\nisolate = 0\none_way_from = [0]",
+        "protocol = \"raft\"\n\
+         [[faults]]\n\
+         kind = \"partition\"\n\
+         at = \"1s\"\n\
+         isolate = 0\n\
+         one_way_from = [0]",
         "protocol = \"raft\"\n[[faults]]\nkind = \"drop\"\nmessage = \"Gossip\"",
         "protocol = \"raft\"\n[[faults]]\nkind = \"delay\"",
-        "protocol = \"raft\"\n[[faults]]\nkind = \"admin\"\ntarget = 0\nat = \"1s\"\ncommand = \"campaigns\"",
+        "protocol = \"raft\"\n\
+         [[faults]]\n\
+         kind = \"admin\"\n\
+         target = 0\n\
+         at = \"1s\"\n\
+         command = \"campaigns\"",
         "protocol = \"raft\"\n[expect]",
         "protocol = \"raft\"\n[expect]\nverdict = \"fine\"",
         "protocol = \"raft\"\n[expect]\nverdict = \"valid\"\nsometimes = \"crashes\"",
@@ -196,12 +258,19 @@ fn schema_rejects_invalid_scenarios() {
     }
 }
 
-/// Bugs, sections, commands and messages belong to one protocol. A file that only extends another may use those of any
-/// protocol, since the schema cannot see which one applies.
+/// Bugs, sections, commands and messages belong to one protocol. A file that only extends another
+/// may use those of any protocol, since the schema cannot see which one applies.
 #[test]
 fn schema_rejects_names_of_other_protocols() {
-    let section = Section { name: "ring", doc: "A ring.", keys: &[] };
-    let bugs = &[BugSwitch { name: "ring/broken", doc: "It is open." }];
+    let section = Section {
+        name: "ring",
+        doc: "A ring.",
+        keys: &[],
+    };
+    let bugs = &[BugSwitch {
+        name: "ring/broken",
+        doc: "It is open.",
+    }];
     let ring = ProtocolSpec {
         name: "ring",
         section,
@@ -219,7 +288,10 @@ fn schema_rejects_names_of_other_protocols() {
     let admin = |command: &str| format!("kind = \"admin\"\ntarget = 0\ncommand = \"{command}\"");
     validator.accepts("protocol = \"ring\"\nbugs = [\"ring/broken\"]\n[ring]");
     validator.accepts(
-        "extends = \"a.toml\"\nbugs = [\"ring/broken\", \"raft/vote-not-persisted\"]\n[raft]\n[ring]",
+        "extends = \"a.toml\"\n\
+         bugs = [\"ring/broken\", \"raft/vote-not-persisted\"]\n\
+         [raft]\n\
+         [ring]",
     );
     validator.accepts(&fault("ring", "kind = \"drop\"\nmessage = \"Token\""));
     validator.accepts(&fault("ring", &admin("transfer 2")));
@@ -244,12 +316,19 @@ fn schema_rejects_names_of_other_protocols() {
 fn schema_rejects_broken_files_except_listed_ones() {
     let validator = Validator::new();
     let (mut wrong, mut seen) = (Vec::new(), 0);
-    for entry in fs::read_dir(root().join("tests/broken")).into_iter().flatten() {
+    for entry in fs::read_dir(root().join("tests/broken"))
+        .into_iter()
+        .flatten()
+    {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap().to_owned();
-        let text = fs::read_to_string(&path).ok().filter(|_| name.ends_with(".toml"));
+        let text = fs::read_to_string(&path)
+            .ok()
+            .filter(|_| name.ends_with(".toml"));
         // The reader rejects invalid TOML before a schema applies.
-        let Some(text) = text.filter(|text| convert_toml_to_json(text).is_some()) else { continue };
+        let Some(text) = text.filter(|text| convert_toml_to_json(text).is_some()) else {
+            continue;
+        };
         seen += 1;
         if validator.error(&text).is_none() != ACCEPTED_BY_SCHEMA.contains(&name.as_str()) {
             wrong.push(name);
@@ -258,7 +337,8 @@ fn schema_rejects_broken_files_except_listed_ones() {
     wrong.sort();
     assert!(
         wrong.is_empty(),
-        "of {seen} files, these are accepted but not in ACCEPTED_BY_SCHEMA, or rejected but in ACCEPTED_BY_SCHEMA: {wrong:#?}"
+        "of {seen} files, these are accepted but not in ACCEPTED_BY_SCHEMA, or rejected but in \
+         ACCEPTED_BY_SCHEMA: {wrong:#?}"
     );
 }
 
@@ -277,24 +357,41 @@ fn duration(stream: &mut RandomStream) -> String {
     for _ in 0..=below(stream, 3) {
         let max = [9, 99, 3_600, 99_999_999_999][below(stream, 4)];
         text += &stream.between(0, max).to_string();
-        text += pick(stream, &["", "", "", ".5", ".25", ".000", ".125000", ".0000001", "."]);
+        text += pick(
+            stream,
+            &["", "", "", ".5", ".25", ".000", ".125000", ".0000001", "."],
+        );
         text += pick(stream, &["", "", " "]);
-        text += [DURATION_UNITS[below(stream, DURATION_UNITS.len())].0, "weeks", ""][below(stream, 16) / 7];
+        text += [
+            DURATION_UNITS[below(stream, DURATION_UNITS.len())].0,
+            "weeks",
+            "",
+        ][below(stream, 16) / 7];
         text += pick(stream, &["", " ", "  "]);
     }
     format!("\"{text}\"")
 }
 
 fn node_list(stream: &mut RandomStream) -> String {
-    let nodes: Vec<String> = (0..below(stream, 4)).map(|_| stream.between(0, 5).to_string()).collect();
+    let nodes: Vec<String> = (0..below(stream, 4))
+        .map(|_| stream.between(0, 5).to_string())
+        .collect();
     format!("[{}]", nodes.join(", "))
 }
 
 fn place_list(stream: &mut RandomStream) -> String {
-    let names =
-        ["eu-west-1", "eu-west-1/a", "eu-west-1/a/r1", "eu-west-1/a/r1/x", "", "eu west", "eu-west-1/"];
-    let places: Vec<String> =
-        (0..below(stream, 4)).map(|_| format!("\"{}\"", pick(stream, &names))).collect();
+    let names = [
+        "eu-west-1",
+        "eu-west-1/a",
+        "eu-west-1/a/r1",
+        "eu-west-1/a/r1/x",
+        "",
+        "eu west",
+        "eu-west-1/",
+    ];
+    let places: Vec<String> = (0..below(stream, 4))
+        .map(|_| format!("\"{}\"", pick(stream, &names)))
+        .collect();
     format!("[{}]", places.join(", "))
 }
 
@@ -317,13 +414,34 @@ fn seed(stream: &mut RandomStream) -> String {
 /// A random value for a key of this kind, sometimes invalid or of another type.
 fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
     let near = |stream: &mut RandomStream, min: u64, max: u64| {
-        let values = [min.saturating_sub(1), min, min + 1, max / 2, max - 1, max, max.saturating_add(1)];
+        let values = [
+            min.saturating_sub(1),
+            min,
+            min + 1,
+            max / 2,
+            max - 1,
+            max,
+            max.saturating_add(1),
+        ];
         values[below(stream, values.len())].to_string()
     };
     let word = |stream: &mut RandomStream| format!("\"{}\"", words[below(stream, words.len())]);
     if below(stream, 8) == 0 {
-        let odd =
-            ["true", "0", "-1", "\"\"", "[]", "{}", "nan", "inf", "1.0", "[0]", "1979-05-27", "0x7", "\"x\""];
+        let odd = [
+            "true",
+            "0",
+            "-1",
+            "\"\"",
+            "[]",
+            "{}",
+            "nan",
+            "inf",
+            "1.0",
+            "[0]",
+            "1979-05-27",
+            "0x7",
+            "\"x\"",
+        ];
         return pick(stream, &odd).to_owned();
     }
     match kind {
@@ -331,7 +449,9 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
         KeyKind::Count { min, max, .. } => near(stream, min, max),
         KeyKind::Probability | KeyKind::Float { .. } => pick(
             stream,
-            &["0", "1", "0.0", "1.0", "-0.0", "0.5", "1.0001", "2", "-0.1", "1e-9", "1e3", "10.0"],
+            &[
+                "0", "1", "0.0", "1.0", "-0.0", "0.5", "1.0001", "2", "-0.1", "1e-9", "1e3", "10.0",
+            ],
         )
         .to_owned(),
         KeyKind::Bool => pick(stream, &["true", "false", "\"true\""]).to_owned(),
@@ -345,9 +465,19 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
         },
         KeyKind::Seed => seed(stream),
         KeyKind::NodesOfRole | KeyKind::NodesOfOptionalRole => near(stream, 1, 3),
-        KeyKind::Quota => {
-            pick(stream, &["0", "2", "-1", "\"minority\"", "\"all\"", "100000", "100001"]).to_owned()
-        }
+        KeyKind::Quota => pick(
+            stream,
+            &[
+                "0",
+                "2",
+                "-1",
+                "\"minority\"",
+                "\"all\"",
+                "100000",
+                "100001",
+            ],
+        )
+        .to_owned(),
         KeyKind::Latency | KeyKind::DurationOrLatency { .. } => {
             let (one, other) = (duration(stream), duration(stream));
             let tail = pick(stream, &["0", "0.5", "100", "100.5", "3"]);
@@ -404,10 +534,16 @@ fn schema_accepts_all_scenarios_that_reader_accepts() {
             Topic::Key(_, key) | Topic::FaultKey(_, key) => key,
             _ => continue,
         };
-        let example = complete_scenario(&reference, &reference.create_example_scenario(&topic).unwrap());
+        let example = complete_scenario(
+            &reference,
+            &reference.create_example_scenario(&topic).unwrap(),
+        );
         let written = format!("\n{} = ", key.name);
         let example = format!("\n{example}");
-        let start = example.find(&written).unwrap_or_else(|| panic!("{topic:?}")) + written.len();
+        let start = example
+            .find(&written)
+            .unwrap_or_else(|| panic!("{topic:?}"))
+            + written.len();
         let end = start + example[start..].find('\n').unwrap_or(example.len() - start);
         for _ in 0..150 {
             let value = value(&mut stream, key.kind, &words);
@@ -429,5 +565,8 @@ fn schema_accepts_all_scenarios_that_reader_accepts() {
         accepted * 4 > all && rejected_by_both * 4 > all,
         "{accepted} accepted, {rejected_by_both} rejected by both"
     );
-    assert!(rejected_by_reader * 8 < all, "{rejected_by_reader} of {all} are rejected by the reader only");
+    assert!(
+        rejected_by_reader * 8 < all,
+        "{rejected_by_reader} of {all} are rejected by the reader only"
+    );
 }

@@ -1,14 +1,14 @@
-//! Measures how many seeds the scenarios in `scenarios/hunt/` need to find the planted bugs of each protocol, without
-//! and with guidance. A hunt runs consecutive seeds until the first failure. The hunts for a bug start at different
-//! seeds.
+//! Measures how many seeds the scenarios in `scenarios/hunt/` need to find the planted bugs of each
+//! protocol, without and with guidance. A hunt runs consecutive seeds until the first failure. The
+//! hunts for a bug start at different seeds.
 //!
 //! ```sh
 //! cargo test --release --test seeds_until_detection -- --ignored --nocapture
 //! ```
 //!
-//! writes `results/reference/PROTOCOL-bugs.csv` for each protocol, which takes half an hour of CPU time.
-//! The row `sound` counts failures without a planted bug. Without
-//! `--ignored`, the test only hunts a few bugs that are easy to find.
+//! writes `results/reference/PROTOCOL-bugs.csv` for each protocol, which takes half an hour of CPU
+//! time. The row `sound` counts failures without a planted bug. Without `--ignored`, the test only
+//! hunts a few bugs that are easy to find.
 
 #![expect(
     clippy::disallowed_types,
@@ -35,7 +35,8 @@ const HUNTS: u64 = 10;
 const SEED_STEP: u64 = 1_000_000;
 /// No settings of `scenarios/hunt/` were chosen with seeds from `FIRST_SEED` on.
 const FIRST_SEED: u64 = 2_000_000_000;
-/// Maximum number of seeds of a hunt, which need about a minute. If the first two hunts reach it, no third follows.
+/// Maximum number of seeds of a hunt, which need about a minute. If the first two hunts reach it,
+/// no third follows.
 const MAX_SEEDS: u64 = 20_000;
 
 /// The planted bugs of a protocol.
@@ -45,17 +46,41 @@ struct BugHunt {
     bugs: &'static [BugSwitch],
 }
 
-const RAFT: BugHunt = BugHunt { protocol: "raft", bugs: raft::BUGS };
-const PAXOS: BugHunt = BugHunt { protocol: "paxos", bugs: paxos::BUGS };
-const MULTI_PAXOS: BugHunt = BugHunt { protocol: "multi-paxos", bugs: multi_paxos::BUGS };
-const PRIMARY_SECONDARY: BugHunt = BugHunt { protocol: "primary-secondary", bugs: primary_secondary::BUGS };
-const ABD: BugHunt = BugHunt { protocol: "abd", bugs: abd::BUGS };
-const SHARDED: BugHunt = BugHunt { protocol: "sharded", bugs: sharded::BUGS };
+const RAFT: BugHunt = BugHunt {
+    protocol: "raft",
+    bugs: raft::BUGS,
+};
+const PAXOS: BugHunt = BugHunt {
+    protocol: "paxos",
+    bugs: paxos::BUGS,
+};
+const MULTI_PAXOS: BugHunt = BugHunt {
+    protocol: "multi-paxos",
+    bugs: multi_paxos::BUGS,
+};
+const PRIMARY_SECONDARY: BugHunt = BugHunt {
+    protocol: "primary-secondary",
+    bugs: primary_secondary::BUGS,
+};
+const ABD: BugHunt = BugHunt {
+    protocol: "abd",
+    bugs: abd::BUGS,
+};
+const SHARDED: BugHunt = BugHunt {
+    protocol: "sharded",
+    bugs: sharded::BUGS,
+};
 
 /// These bugs need settings that the scenario of their protocol rarely has.
 const SPECIAL_SCENARIOS: [(&str, &str); 10] = [
-    ("primary-secondary/counts-old-acknowledgements", "primary-secondary-failovers"),
-    ("primary-secondary/forgets-epoch", "primary-secondary-failovers"),
+    (
+        "primary-secondary/counts-old-acknowledgements",
+        "primary-secondary-failovers",
+    ),
+    (
+        "primary-secondary/forgets-epoch",
+        "primary-secondary-failovers",
+    ),
     ("raft/changes-before-noop", "raft-members"),
     ("raft/lease-ignores-drift", "raft-leases"),
     ("raft/lease-through-transfer", "raft-leases"),
@@ -73,23 +98,35 @@ fn root() -> &'static Path {
 impl BugHunt {
     fn scenario_name(&self, bug: &str) -> String {
         let special = SPECIAL_SCENARIOS.iter().find(|(name, _)| *name == bug);
-        format!("hunt/{}", special.map_or(self.protocol, |(_, scenario)| scenario))
+        format!(
+            "hunt/{}",
+            special.map_or(self.protocol, |(_, scenario)| scenario)
+        )
     }
 }
 
 fn scenario_with_bug(name: &str, bug: &str) -> Scenario {
-    Scenario { bugs: vec![bug.to_owned()], ..shipped::scenario(name, &[]) }
+    Scenario {
+        bugs: vec![bug.to_owned()],
+        ..shipped::scenario(name, &[])
+    }
 }
 
-/// The number of seeds from `base` until the first failure, and the check that fails. The hunt is guided if the
-/// scenario records states.
+/// The number of seeds from `base` until the first failure, and the check that fails. The hunt is
+/// guided if the scenario records states.
 fn hunt(scenario: &Scenario, base: u64) -> Option<(u64, &'static str)> {
     let mut guide = Guide::new(Seed(base));
     (0..MAX_SEEDS).find_map(|nth| {
         let seed = guide.choose_run(Seed(base + nth));
         let scenario = scenario.with_forks(&seed);
-        let outcome =
-            run_guarded(registry::run, &scenario, seed.seed, &mut (), &Interrupt::default()).unwrap();
+        let outcome = run_guarded(
+            registry::run,
+            &scenario,
+            seed.seed,
+            &mut (),
+            &Interrupt::default(),
+        )
+        .unwrap();
         guide.add_run(&outcome);
         outcome.violation().map(|check| (nth + 1, check.name))
     })
@@ -99,7 +136,10 @@ fn hunt(scenario: &Scenario, base: u64) -> Option<(u64, &'static str)> {
 fn special_scenarios_belong_to_known_bugs() {
     for (name, _) in SPECIAL_SCENARIOS {
         assert!(
-            [raft::BUGS, primary_secondary::BUGS, sharded::BUGS].concat().iter().any(|bug| bug.name == name),
+            [raft::BUGS, primary_secondary::BUGS, sharded::BUGS]
+                .concat()
+                .iter()
+                .any(|bug| bug.name == name),
             "{name}"
         );
     }
@@ -115,7 +155,10 @@ fn easy_bugs_are_found_within_20_seeds() {
         ("paxos", "paxos/mixes-ballots"),
         ("multi-paxos", "multi-paxos/promise-not-persisted"),
         ("multi-paxos", "multi-paxos/applies-past-gaps"),
-        ("primary-secondary", "primary-secondary/acknowledges-before-drop"),
+        (
+            "primary-secondary",
+            "primary-secondary/acknowledges-before-drop",
+        ),
         ("primary-secondary", "primary-secondary/reads-unfenced"),
         ("abd", "abd/reads-without-write-back"),
         ("abd", "abd/repeats-under-new-tag"),
@@ -130,15 +173,24 @@ fn easy_bugs_are_found_within_20_seeds() {
 fn bugs_that_no_hunt_found_are_documented() {
     for BugHunt { protocol, .. } in [RAFT, PAXOS, MULTI_PAXOS, PRIMARY_SECONDARY, ABD, SHARDED] {
         let table =
-            fs::read_to_string(root().join(format!("results/reference/{protocol}-bugs.csv"))).unwrap();
-        let page = fs::read_to_string(root().join(format!("docs/faults/{protocol}-bugs.md"))).unwrap();
+            fs::read_to_string(root().join(format!("results/reference/{protocol}-bugs.csv")))
+                .unwrap();
+        let page =
+            fs::read_to_string(root().join(format!("docs/faults/{protocol}-bugs.md"))).unwrap();
         let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
-        let mut sentences = page.split(". ").filter(|sentence| sentence.contains("did not reveal"));
+        let mut sentences = page
+            .split(". ")
+            .filter(|sentence| sentence.contains("did not reveal"));
         let documented = sentences.next().unwrap_or_default();
         for row in table.lines() {
-            let [bug, _, found, ..] = row.split(',').collect::<Vec<_>>()[..] else { panic!("{row}") };
+            let [bug, _, found, ..] = row.split(',').collect::<Vec<_>>()[..] else {
+                panic!("{row}")
+            };
             if let Some((_, name)) = bug.split_once('/').filter(|_| found == "0") {
-                assert!(documented.contains(&format!("`{name}`")), "{bug} was not found: {documented}");
+                assert!(
+                    documented.contains(&format!("`{name}`")),
+                    "{bug} was not found: {documented}"
+                );
             }
         }
     }
@@ -152,7 +204,10 @@ fn median<T: Copy + PartialOrd>(values: &mut [T]) -> T {
 /// The processor time of this thread in seconds. Only Linux reports it.
 fn processor_seconds() -> f64 {
     let text = fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
-    text.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).map_or(f64::NAN, |ns| ns / 1e9)
+    text.split(' ')
+        .next()
+        .and_then(|ns| ns.parse::<f64>().ok())
+        .map_or(f64::NAN, |ns| ns / 1e9)
 }
 
 /// The results of all hunts for a bug, as cells of the table.
@@ -176,12 +231,23 @@ fn hunt_repeatedly(scenario: &Scenario) -> Hunts {
         walls.push(start.elapsed().as_secs_f64());
         cpus.push(processor_seconds() - cpu_start);
         seeds.push(caught.map_or(u64::MAX, |(seeds, _)| seeds));
-        caught.into_iter().for_each(|(_, name)| *catchers.entry(name).or_insert(0) += 1);
+        caught
+            .into_iter()
+            .for_each(|(_, name)| *catchers.entry(name).or_insert(0) += 1);
     }
     let found: u64 = catchers.values().sum();
-    let [median_seeds, max_seeds] = [median(&mut seeds), *seeds.iter().max().unwrap()]
-        .map(|seeds| if seeds == u64::MAX { format!("over {MAX_SEEDS}") } else { seeds.to_string() });
-    let caught_by: Vec<String> = catchers.iter().map(|(name, times)| format!("{name} {times}")).collect();
+    let [median_seeds, max_seeds] =
+        [median(&mut seeds), *seeds.iter().max().unwrap()].map(|seeds| {
+            if seeds == u64::MAX {
+                format!("over {MAX_SEEDS}")
+            } else {
+                seeds.to_string()
+            }
+        });
+    let caught_by: Vec<String> = catchers
+        .iter()
+        .map(|(name, times)| format!("{name} {times}"))
+        .collect();
     Hunts {
         counts: format!("{},{found},{median_seeds},{max_seeds}", seeds.len()),
         wall_seconds: median(&mut walls),
@@ -194,8 +260,16 @@ fn hunt_repeatedly(scenario: &Scenario) -> Hunts {
 fn row(bug_hunt: &BugHunt, bug: &str) -> String {
     let name = bug_hunt.scenario_name(bug);
     let scenario = scenario_with_bug(&name, bug);
-    let Hunts { counts, wall_seconds, cpu_seconds, caught_by } = hunt_repeatedly(&scenario);
-    let guided = hunt_repeatedly(&Scenario { records_states: true, ..scenario });
+    let Hunts {
+        counts,
+        wall_seconds,
+        cpu_seconds,
+        caught_by,
+    } = hunt_repeatedly(&scenario);
+    let guided = hunt_repeatedly(&Scenario {
+        records_states: true,
+        ..scenario
+    });
     let guided = format!("{},{:.2}", guided.counts, guided.cpu_seconds);
     format!("{bug},{counts},{wall_seconds:.2},{caught_by},{name},{cpu_seconds:.2},{guided}\n")
 }
@@ -205,28 +279,49 @@ fn sound_row(name: &str) -> String {
     const SEEDS: u64 = 100;
     let sound = shipped::scenario(name, &[]);
     let start = Instant::now();
-    let fails = |seed: &u64| registry::run(&sound, Seed(FIRST_SEED + seed), &mut ()).violation().is_some();
-    let failed = (0..HUNTS).flat_map(|nth| nth * SEED_STEP..nth * SEED_STEP + SEEDS).filter(fails).count();
+    let fails = |seed: &u64| {
+        registry::run(&sound, Seed(FIRST_SEED + seed), &mut ())
+            .violation()
+            .is_some()
+    };
+    let failed = (0..HUNTS)
+        .flat_map(|nth| nth * SEED_STEP..nth * SEED_STEP + SEEDS)
+        .filter(fails)
+        .count();
     let wall = start.elapsed().as_secs_f64() / HUNTS as f64;
     format!("sound,{HUNTS},{failed},over {SEEDS},over {SEEDS},{wall:.2},,{name},,,,,,\n")
 }
 
 fn hunt_all(bug_hunt: &BugHunt) {
-    let mut table = "bug,hunts,found,median_seeds,most_seeds,median_wall_seconds,caught_by,scenario,\
+    let mut table =
+        "bug,hunts,found,median_seeds,most_seeds,median_wall_seconds,caught_by,scenario,\
         median_cpu_seconds,guided_hunts,guided_found,guided_median_seeds,guided_most_seeds,\
         guided_median_cpu_seconds\n"
-        .to_owned();
+            .to_owned();
     let hunt_bug = |index: u64| row(bug_hunt, bug_hunt.bugs[index as usize].name);
     let add_row = |_, row: String| {
         print!("{row}");
         table += &row;
         Ok::<_, std::io::Error>(())
     };
-    in_order(bug_hunt.bugs.len() as u64, count_available_threads(), hunt_bug, add_row).unwrap();
-    let scenarios: BTreeSet<String> =
-        bug_hunt.bugs.iter().map(|bug| bug_hunt.scenario_name(bug.name)).collect();
+    in_order(
+        bug_hunt.bugs.len() as u64,
+        count_available_threads(),
+        hunt_bug,
+        add_row,
+    )
+    .unwrap();
+    let scenarios: BTreeSet<String> = bug_hunt
+        .bugs
+        .iter()
+        .map(|bug| bug_hunt.scenario_name(bug.name))
+        .collect();
     table.extend(scenarios.iter().map(|name| sound_row(name)));
-    fs::write(root().join(format!("results/reference/{}-bugs.csv", bug_hunt.protocol)), table).unwrap();
+    fs::write(
+        root().join(format!("results/reference/{}-bugs.csv", bug_hunt.protocol)),
+        table,
+    )
+    .unwrap();
 }
 
 #[test]

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The layer of each folder or file directly under `src/`. A file imports only from lower layers and from its own
-/// folder.
+/// The layer of each folder or file directly under `src/`. A file imports only from lower layers
+/// and from its own folder.
 const LAYERS: &[(&str, u32)] = &[
     ("base", 0),
     ("history", 1),
@@ -39,16 +39,23 @@ const LAYERS: &[(&str, u32)] = &[
 ];
 
 /// Imports within a layer that are allowed.
-const ALLOWED_IN_LAYER: &[(&str, &str)] =
-    &[("sweep", "report"), ("compare", "report"), ("shrink", "report"), ("shrink", "sweep")];
+const ALLOWED_IN_LAYER: &[(&str, &str)] = &[
+    ("sweep", "report"),
+    ("compare", "report"),
+    ("shrink", "report"),
+    ("shrink", "sweep"),
+];
 
-/// The highest layer that the state machine of a protocol may import. Only its `protocol.rs` may use scenarios and the
-/// simulator.
+/// The highest layer that the state machine of a protocol may import. Only its `protocol.rs` may
+/// use scenarios and the simulator.
 const STATE_MACHINE_LAYER: u32 = 3;
 
 fn sources(under: &str) -> Vec<(PathBuf, String)> {
     let mut files = Vec::new();
-    collect(&Path::new(env!("CARGO_MANIFEST_DIR")).join(under), &mut files);
+    collect(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join(under),
+        &mut files,
+    );
     files.sort();
     assert!(!files.is_empty(), "no sources under {under}");
     files
@@ -70,13 +77,21 @@ fn collect(folder: &Path, files: &mut Vec<(PathBuf, String)>) {
 fn folder_of(path: &Path) -> String {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let inside = path.strip_prefix(src).unwrap();
-    let first = inside.components().next().unwrap().as_os_str().to_str().unwrap();
+    let first = inside
+        .components()
+        .next()
+        .unwrap()
+        .as_os_str()
+        .to_str()
+        .unwrap();
     first.trim_end_matches(".rs").to_owned()
 }
 
 fn layer(folder: &str) -> u32 {
     let found = LAYERS.iter().find(|(name, _)| *name == folder);
-    found.unwrap_or_else(|| panic!("`{folder}` has no layer: add it to LAYERS")).1
+    found
+        .unwrap_or_else(|| panic!("`{folder}` has no layer: add it to LAYERS"))
+        .1
 }
 
 /// The code of a file without its comments.
@@ -90,10 +105,21 @@ fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
 /// The folders that a line of code names after `crate::`.
 fn imports(line: &str) -> Vec<&str> {
     let after = line.split("crate::").skip(1);
-    let inside = line.split_once("crate::{").map_or("", |(_, list)| list.split('}').next().unwrap_or(""));
-    let grouped = inside.split(',').map(|item| item.trim().split("::").next().unwrap_or(""));
-    let word = |text: &'_ str| text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len());
-    after.map(|text| &text[..word(text)]).chain(grouped).filter(|name| !name.is_empty()).collect()
+    let inside = line
+        .split_once("crate::{")
+        .map_or("", |(_, list)| list.split('}').next().unwrap_or(""));
+    let grouped = inside
+        .split(',')
+        .map(|item| item.trim().split("::").next().unwrap_or(""));
+    let word = |text: &'_ str| {
+        text.find(|c: char| !c.is_alphanumeric() && c != '_')
+            .unwrap_or(text.len())
+    };
+    after
+        .map(|text| &text[..word(text)])
+        .chain(grouped)
+        .filter(|name| !name.is_empty())
+        .collect()
 }
 
 #[test]
@@ -106,26 +132,40 @@ fn files_import_only_from_lower_layers() {
         }
         let is_registration = path.ends_with("protocols/mod.rs") || path.ends_with("protocol.rs");
         let is_state_machine = here == "protocols" && !is_registration;
-        let limit = if is_state_machine { STATE_MACHINE_LAYER + 1 } else { layer(&here) };
+        let limit = if is_state_machine {
+            STATE_MACHINE_LAYER + 1
+        } else {
+            layer(&here)
+        };
         for (line, code) in code(&text) {
             for there in imports(code) {
                 let known = LAYERS.iter().any(|(name, _)| *name == there);
                 // Each module exports the old names of its items.
-                let allowed = there == "deprecated" || ALLOWED_IN_LAYER.contains(&(here.as_str(), there));
+                let allowed =
+                    there == "deprecated" || ALLOWED_IN_LAYER.contains(&(here.as_str(), there));
                 if known && there != here && !allowed && layer(there) >= limit {
                     wrong.push(format!("{}:{line}: {here} imports {there}", path.display()));
                 }
             }
         }
     }
-    assert!(wrong.is_empty(), "imports from the same or a higher layer:\n{}", wrong.join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "imports from the same or a higher layer:\n{}",
+        wrong.join("\n")
+    );
 }
 
 #[test]
 fn protocols_do_not_import_one_another() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/protocols");
-    let entries = fs::read_dir(folder).unwrap().map(Result::unwrap).filter(|entry| entry.path().is_dir());
-    let protocols: Vec<String> = entries.map(|entry| entry.file_name().into_string().unwrap()).collect();
+    let entries = fs::read_dir(folder)
+        .unwrap()
+        .map(Result::unwrap)
+        .filter(|entry| entry.path().is_dir());
+    let protocols: Vec<String> = entries
+        .map(|entry| entry.file_name().into_string().unwrap())
+        .collect();
     for protocol in &protocols {
         for (path, text) in sources(&format!("src/protocols/{protocol}")) {
             for (line, code) in code(&text) {
@@ -134,7 +174,9 @@ fn protocols_do_not_import_one_another() {
                         .iter()
                         .any(|from| code.contains(&format!("{from}::{other}")))
                 };
-                let other = protocols.iter().find(|other| *other != protocol && names(other));
+                let other = protocols
+                    .iter()
+                    .find(|other| *other != protocol && names(other));
                 assert!(other.is_none(), "{}:{line}: {code}", path.display());
             }
         }
@@ -145,7 +187,11 @@ fn protocols_do_not_import_one_another() {
 fn files_start_with_module_docs() {
     for under in ["src", "tests", "benches"] {
         for (path, text) in sources(under) {
-            assert!(text.starts_with("//!"), "{} does not start with a module doc", path.display());
+            assert!(
+                text.starts_with("//!"),
+                "{} does not start with a module doc",
+                path.display()
+            );
         }
     }
 }
@@ -153,9 +199,17 @@ fn files_start_with_module_docs() {
 #[test]
 fn generic_module_names_are_not_used() {
     for (path, _) in sources("src") {
-        for part in path.strip_prefix(env!("CARGO_MANIFEST_DIR")).unwrap().components() {
+        for part in path
+            .strip_prefix(env!("CARGO_MANIFEST_DIR"))
+            .unwrap()
+            .components()
+        {
             let name = part.as_os_str().to_str().unwrap().trim_end_matches(".rs");
-            assert!(!["util", "utils", "common", "helpers", "misc"].contains(&name), "{}", path.display());
+            assert!(
+                !["util", "utils", "common", "helpers", "misc"].contains(&name),
+                "{}",
+                path.display()
+            );
         }
     }
 }
@@ -165,12 +219,19 @@ fn restricted_crates_are_imported_by_one_folder() {
     for (path, text) in sources("src") {
         let here = folder_of(&path);
         for (line, code) in code(&text) {
-            for (crates, owner) in
-                [("rand", "base"), ("rand_chacha", "base"), ("toml", "scenario"), ("clap", "cli")]
-            {
-                let named =
-                    code.contains(&format!("use {crates}::")) || code.contains(&format!(" {crates}::"));
-                assert!(!named || here == owner, "{}:{line}: `{crates}` belongs to {owner}", path.display());
+            for (crates, owner) in [
+                ("rand", "base"),
+                ("rand_chacha", "base"),
+                ("toml", "scenario"),
+                ("clap", "cli"),
+            ] {
+                let named = code.contains(&format!("use {crates}::"))
+                    || code.contains(&format!(" {crates}::"));
+                assert!(
+                    !named || here == owner,
+                    "{}:{line}: `{crates}` belongs to {owner}",
+                    path.display()
+                );
             }
         }
     }
@@ -179,15 +240,26 @@ fn restricted_crates_are_imported_by_one_folder() {
 /// Simulations are deterministic, so only the top layers may use files, clocks, threads and stdout.
 #[test]
 fn simulator_does_no_io() {
-    const IO: &[&str] =
-        &["std::fs", "std::env", "std::thread", "std::time", "std::net", "println!", "print!("];
+    const IO: &[&str] = &[
+        "std::fs",
+        "std::env",
+        "std::thread",
+        "std::time",
+        "std::net",
+        "println!",
+        "print!(",
+    ];
     for (path, text) in sources("src") {
         if layer(&folder_of(&path)) >= 9 {
             continue;
         }
         for (line, code) in code(&text) {
             let found = IO.iter().find(|name| code.contains(**name));
-            assert!(found.is_none(), "{}:{line}: {found:?} below layer 9", path.display());
+            assert!(
+                found.is_none(),
+                "{}:{line}: {found:?} below layer 9",
+                path.display()
+            );
         }
     }
 }
@@ -213,20 +285,36 @@ fn protocol_names_appear_only_in_their_folders() {
 fn architecture_page_names_existing_files_and_items() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let page = fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap();
-    let code: Vec<String> =
-        [sources("src"), sources("tests")].concat().into_iter().map(|(_, text)| text).collect();
+    let code: Vec<String> = [sources("src"), sources("tests")]
+        .concat()
+        .into_iter()
+        .map(|(_, text)| text)
+        .collect();
     let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
-    let words: BTreeSet<&str> = code.iter().flat_map(|text| text.split(|letter| !is_word(letter))).collect();
+    let words: BTreeSet<&str> = code
+        .iter()
+        .flat_map(|text| text.split(|letter| !is_word(letter)))
+        .collect();
     let mut names = 0;
     for quoted in page.split('`').skip(1).step_by(2) {
         if quoted.contains('/') && !quoted.contains([' ', '(']) {
             let scenario = root.join("scenarios").join(quoted).with_extension("toml");
-            let exists =
-                [root.join(quoted), root.join("src").join(quoted), scenario].iter().any(|path| path.exists());
+            let exists = [root.join(quoted), root.join("src").join(quoted), scenario]
+                .iter()
+                .any(|path| path.exists());
             assert!(exists, "ARCHITECTURE.md names the missing file `{quoted}`");
-        } else if quoted.chars().all(|letter| is_word(letter) || ":.!".contains(letter)) {
-            for word in quoted.split([':', '.', '!']).filter(|word| word.contains(is_word)) {
-                assert!(words.contains(word), "ARCHITECTURE.md names `{quoted}`, which does not exist");
+        } else if quoted
+            .chars()
+            .all(|letter| is_word(letter) || ":.!".contains(letter))
+        {
+            for word in quoted
+                .split([':', '.', '!'])
+                .filter(|word| word.contains(is_word))
+            {
+                assert!(
+                    words.contains(word),
+                    "ARCHITECTURE.md names `{quoted}`, which does not exist"
+                );
                 names += 1;
             }
         }
@@ -239,10 +327,18 @@ fn clippy_messages_name_existing_types() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let [messages, base] =
         ["clippy.toml", "src/base/mod.rs"].map(|path| fs::read_to_string(root.join(path)).unwrap());
-    let exported: BTreeSet<&str> = base.split(|letter: char| !letter.is_alphanumeric()).collect();
+    let exported: BTreeSet<&str> = base
+        .split(|letter: char| !letter.is_alphanumeric())
+        .collect();
     for rest in messages.split("use base::").skip(1) {
-        let name = rest.split(|letter: char| !letter.is_alphanumeric()).next().unwrap();
-        assert!(exported.contains(name), "clippy.toml recommends `base::{name}`, which does not exist");
+        let name = rest
+            .split(|letter: char| !letter.is_alphanumeric())
+            .next()
+            .unwrap();
+        assert!(
+            exported.contains(name),
+            "clippy.toml recommends `base::{name}`, which does not exist"
+        );
     }
 }
 
@@ -250,7 +346,11 @@ fn clippy_messages_name_existing_types() {
 fn deprecated_items_are_in_one_file() {
     for (path, text) in sources("src") {
         let found = code(&text).find(|(_, line)| line.trim_start().starts_with("#[deprecated"));
-        assert!(found.is_none() || path.ends_with("src/deprecated.rs"), "{}: {found:?}", path.display());
+        assert!(
+            found.is_none() || path.ends_with("src/deprecated.rs"),
+            "{}: {found:?}",
+            path.display()
+        );
     }
 }
 
@@ -258,14 +358,20 @@ fn deprecated_items_are_in_one_file() {
 #[test]
 fn glossary_definitions_appear_once() {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
-    let [glossary, results] =
-        ["glossary.md", "results.md"].map(|page| fs::read_to_string(docs.join(page)).unwrap().to_lowercase());
-    for row in glossary.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| ---")) {
+    let [glossary, results] = ["glossary.md", "results.md"]
+        .map(|page| fs::read_to_string(docs.join(page)).unwrap().to_lowercase());
+    for row in glossary
+        .lines()
+        .filter(|line| line.starts_with("| ") && !line.starts_with("| ---"))
+    {
         let [_, term, meaning, ..] = row.split('|').map(str::trim).collect::<Vec<_>>()[..] else {
             panic!("{row}")
         };
         let is_copied = term != "term" && results.contains(meaning.trim_end_matches('.'));
-        assert!(!is_copied, "docs/results.md repeats the definition of {term}");
+        assert!(
+            !is_copied,
+            "docs/results.md repeats the definition of {term}"
+        );
     }
 }
 
@@ -278,14 +384,20 @@ fn public_types_have_different_names() {
             continue;
         }
         for (_, line) in code(&text) {
-            let mut words = line.trim_start().split(|letter: char| !letter.is_alphanumeric());
-            let is_type =
-                words.next() == Some("pub") && matches!(words.next(), Some("struct" | "enum" | "trait"));
+            let mut words = line
+                .trim_start()
+                .split(|letter: char| !letter.is_alphanumeric());
+            let is_type = words.next() == Some("pub")
+                && matches!(words.next(), Some("struct" | "enum" | "trait"));
             let Some(name) = words.next().filter(|_| is_type) else {
                 continue;
             };
             let other = files.insert(name.to_owned(), path.clone());
-            assert!(other.is_none(), "`{name}` is defined in {} and {other:?}", path.display());
+            assert!(
+                other.is_none(),
+                "`{name}` is defined in {} and {other:?}",
+                path.display()
+            );
         }
     }
 }

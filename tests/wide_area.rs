@@ -1,5 +1,5 @@
-//! Latency across regions and message counts, compared with formulas: writes under a stable Multi-Paxos leader, and
-//! reads and writes of ABD, which is leaderless.
+//! Latency across regions and message counts, compared with formulas: writes under a stable
+//! Multi-Paxos leader, and reads and writes of ABD, which is leaderless.
 
 mod shipped;
 mod wan;
@@ -19,7 +19,8 @@ fn expected_write_latency(trips: &Trips, regions: &[&str], leader: &str, client:
     rtt(trips, client, leader) + to_others(trips, regions, leader)[regions.len() / 2 - 1]
 }
 
-/// Write latencies in nanoseconds, without the first two writes: they include leader discovery and session setup.
+/// Write latencies in nanoseconds, without the first two writes: they include leader discovery and
+/// session setup.
 fn write_latencies(scenario: &Scenario) -> Vec<u64> {
     let outcome = registry::run(scenario, Seed(0), &mut ());
     assert_eq!(outcome.leader_terms, 1, "one stable leader");
@@ -36,7 +37,8 @@ fn write_latencies(scenario: &Scenario) -> Vec<u64> {
     took
 }
 
-/// Combines each leader in `regions` with a client in each of `all_regions`. Latencies match to the nanosecond.
+/// Combines each leader in `regions` with a client in each of `all_regions`. Latencies match to the
+/// nanosecond.
 fn compare_multi_paxos_placements(trips: &Trips, regions: &[&str], all_regions: &[&str]) {
     for (i, leader) in regions.iter().enumerate() {
         for client in all_regions {
@@ -49,13 +51,16 @@ fn compare_multi_paxos_placements(trips: &Trips, regions: &[&str], all_regions: 
             let took = write_latencies(&scenario("papers/multi-paxos-wan-latency", &set));
             assert!(took.len() >= 8, "{set:?}: {} writes", took.len());
             let expected = expected_write_latency(trips, regions, leader, client);
-            assert!(took.iter().all(|ns| *ns == expected), "{set:?}: {took:?}, not {expected}");
+            assert!(
+                took.iter().all(|ns| *ns == expected),
+                "{set:?}: {took:?}, not {expected}"
+            );
         }
     }
 }
 
-/// Runs `compare` for clusters of three, five and seven regions. A cluster starts at every `step`-th region in
-/// alphabetical order.
+/// Runs `compare` for clusters of three, five and seven regions. A cluster starts at every
+/// `step`-th region in alphabetical order.
 fn compare_clusters(step: usize, compare: impl Fn(&Trips, &[&str], &[&str])) {
     let trips = round_trips();
     let mut all_regions: Vec<&str> = trips.keys().map(|(from, _)| from.as_str()).collect();
@@ -63,8 +68,9 @@ fn compare_clusters(step: usize, compare: impl Fn(&Trips, &[&str], &[&str])) {
     assert_eq!(all_regions.len(), 20);
     for n in [3, 5, 7] {
         for start in (0..all_regions.len()).step_by(step) {
-            let cluster: Vec<&str> =
-                (0..n).map(|i| all_regions[(start + i * 3) % all_regions.len()]).collect();
+            let cluster: Vec<&str> = (0..n)
+                .map(|i| all_regions[(start + i * 3) % all_regions.len()])
+                .collect();
             compare(&trips, &cluster, &all_regions);
         }
     }
@@ -82,7 +88,8 @@ fn multi_paxos_write_latency_matches_in_all_clusters() {
     compare_clusters(1, compare_multi_paxos_placements);
 }
 
-/// Latencies of ABD reads and writes in nanoseconds, without the first write: it includes session setup.
+/// Latencies of ABD reads and writes in nanoseconds, without the first write: it includes session
+/// setup.
 fn abd_latencies(scenario: &Scenario) -> [Vec<u64>; 2] {
     let outcome = registry::run(scenario, Seed(0), &mut ());
     let (mut begun, mut took) = (None, [Vec::new(), Vec::new()]);
@@ -99,17 +106,20 @@ fn abd_latencies(scenario: &Scenario) -> [Vec<u64>; 2] {
     took
 }
 
-/// Combines each coordinator in `regions` with a client in every third region. Latencies match to the nanosecond. A
-/// read takes one round: a write quorum must hold the returned value. A write takes two: it queries the tags of a read
-/// quorum, then stores the value at a write quorum.
+/// Combines each coordinator in `regions` with a client in every third region. Latencies match to
+/// the nanosecond. A read takes one round: a write quorum must hold the returned value. A write
+/// takes two: it queries the tags of a read quorum, then stores the value at a write quorum.
 fn compare_abd_placements(trips: &Trips, regions: &[&str], all_regions: &[&str]) {
     let (n, majority) = (regions.len(), regions.len() / 2 + 1);
     for (i, coordinator) in regions.iter().enumerate() {
         // The first client sends its requests to the first node.
         let nodes: Vec<&str> = regions.iter().cycle().skip(i).take(n).copied().collect();
         let others = to_others(trips, regions, coordinator);
-        for (client, write_quorum) in
-            all_regions.iter().skip(i).step_by(3).zip([majority, majority, n].iter().cycle())
+        for (client, write_quorum) in all_regions
+            .iter()
+            .skip(i)
+            .step_by(3)
+            .zip([majority, majority, n].iter().cycle())
         {
             let read_quorum = if *write_quorum == n { 2 } else { majority };
             let set = [
@@ -120,7 +130,10 @@ fn compare_abd_placements(trips: &Trips, regions: &[&str], all_regions: &[&str])
                 format!("abd.write_quorum={write_quorum}"),
             ];
             let [reads, writes] = abd_latencies(&scenario("papers/abd-wan-latency", &set));
-            assert!(reads.len() >= 3 && writes.len() >= 3, "{set:?}: {reads:?} {writes:?}");
+            assert!(
+                reads.len() >= 3 && writes.len() >= 3,
+                "{set:?}: {reads:?} {writes:?}"
+            );
             let client_rtt = rtt(trips, client, coordinator);
             let [query, store] = [read_quorum, *write_quorum].map(|quorum| others[quorum - 2]);
             let (read, write) = (client_rtt + store, client_rtt + query + store);
@@ -131,7 +144,10 @@ fn compare_abd_placements(trips: &Trips, regions: &[&str], all_regions: &[&str])
                 "{set:?}: {reads:?}, not {read}"
             );
             assert_eq!(reads.last(), Some(&read), "{set:?}");
-            assert!(writes.iter().all(|ns| *ns == write), "{set:?}: {writes:?}, not {write}");
+            assert!(
+                writes.iter().all(|ns| *ns == write),
+                "{set:?}: {writes:?}, not {write}"
+            );
         }
     }
 }
@@ -148,21 +164,32 @@ fn abd_latency_matches_formula_in_all_clusters() {
     compare_clusters(1, compare_abd_placements);
 }
 
-/// Each phase sends one request to each other node and receives one response. A read has one phase, a write two.
+/// Each phase sends one request to each other node and receives one response. A read has one phase,
+/// a write two.
 #[test]
 fn abd_message_count_per_read_and_write() {
     let mut seen = MessageCounter::default();
-    let scenario = scenario("papers/abd-wan-latency", &["clients.until=\"10s\"".to_owned()]);
+    let scenario = scenario(
+        "papers/abd-wan-latency",
+        &["clients.until=\"10s\"".to_owned()],
+    );
     let outcome = registry::run(&scenario, Seed(0), &mut seen);
-    let events = outcome.history.events.iter().filter(|event| event.kind == Kind::Ok);
+    let events = outcome
+        .history
+        .events
+        .iter()
+        .filter(|event| event.kind == Kind::Ok);
     let (reads, writes): (Vec<_>, Vec<_>) = events.partition(|event| event.f.is_read());
     // Session setup takes one more round.
     let rounds = (reads.len() + 2 * writes.len() + 1) as u64;
-    assert_eq!((seen.between_nodes, outcome.operations.info), (2 * 2 * rounds, 0));
+    assert_eq!(
+        (seen.between_nodes, outcome.operations.info),
+        (2 * 2 * rounds, 0)
+    );
 }
 
-/// Counts messages between nodes and completed operations after `settled_at` (in nanoseconds). Leader election and
-/// session setup are over by then, and each operation takes one slot.
+/// Counts messages between nodes and completed operations after `settled_at` (in nanoseconds).
+/// Leader election and session setup are over by then, and each operation takes one slot.
 #[derive(Default)]
 struct MessageCounter {
     settled_at: u64,
@@ -177,7 +204,8 @@ impl Watcher for MessageCounter {
     fn on_line(&mut self, line: TraceLine) {
         let settled = line.time.as_ns() > self.settled_at;
         self.between_nodes += u64::from(settled && line.kind == "message");
-        self.completed += u64::from(settled && line.kind == "operation" && line.text.starts_with("ok "));
+        self.completed +=
+            u64::from(settled && line.kind == "operation" && line.text.starts_with("ok "));
     }
 }
 
@@ -193,16 +221,26 @@ fn multi_paxos_write_takes_two_message_delays() {
         ];
         let scenario = scenario("papers/multi-paxos-message-delays", &set);
         let took = write_latencies(&scenario);
-        assert!(took.len() >= 50 && took.iter().all(|ns| *ns == 20_000_000), "{n} nodes: {took:?}");
-        let mut seen = MessageCounter { settled_at: 200_000_000, ..MessageCounter::default() };
+        assert!(
+            took.len() >= 50 && took.iter().all(|ns| *ns == 20_000_000),
+            "{n} nodes: {took:?}"
+        );
+        let mut seen = MessageCounter {
+            settled_at: 200_000_000,
+            ..MessageCounter::default()
+        };
         registry::run(&scenario, Seed(0), &mut seen);
         // Subtract the messages of the only heartbeat, at 58 s.
-        assert_eq!(seen.between_nodes - 2 * (n - 1), 2 * (n - 1) * seen.completed, "{n} nodes");
+        assert_eq!(
+            seen.between_nodes - 2 * (n - 1),
+            2 * (n - 1) * seen.completed,
+            "{n} nodes"
+        );
     }
 }
 
-/// Stale reads from the nearest node take one round trip within the region. This also holds after the nearest node has
-/// crashed and restarted.
+/// Stale reads from the nearest node take one round trip within the region. This also holds after
+/// the nearest node has crashed and restarted.
 #[test]
 fn reads_from_the_nearest_node_avoid_wan_latency() {
     let text = |ask: &str| {
@@ -217,12 +255,21 @@ fn reads_from_the_nearest_node_avoid_wan_latency() {
     };
     let slowest_ms = |ask: &str| {
         let text = text(ask);
-        let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
+        let source = Source {
+            path: "test.toml",
+            name: "test".to_owned(),
+            text: text.as_bytes(),
+        };
         let scenario = Reader::new(&registry::specs()).read(source);
         let scenario = scenario.unwrap_or_else(|found| panic!("{}", found.render(false)));
         let outcome = registry::run(&scenario, Seed(0), &mut ());
         let (mut begun, mut slowest) = (BTreeMap::new(), 0.0);
-        for event in outcome.history.events.iter().filter(|event| event.time.unwrap().as_secs_f64() > 7.0) {
+        for event in outcome
+            .history
+            .events
+            .iter()
+            .filter(|event| event.time.unwrap().as_secs_f64() > 7.0)
+        {
             let at = event.time.unwrap();
             if event.kind == Kind::Invoke {
                 begun.insert(event.process, at);

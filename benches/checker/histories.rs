@@ -49,15 +49,29 @@ pub(crate) fn history(shape: Shape) -> History {
         events: Vec::new(),
     };
     let mut clients: Vec<Client> = (0..shape.clients as u64)
-        .map(|process| Client { process, operation: None, effect: 0, end: process, acted: false })
+        .map(|process| Client {
+            process,
+            operation: None,
+            effect: 0,
+            end: process,
+            acted: false,
+        })
         .collect();
     let mut left = shape.operations;
     loop {
         let next = |client: &&mut Client| {
-            if client.acted || client.operation.is_none() { client.end } else { client.effect }
+            if client.acted || client.operation.is_none() {
+                client.end
+            } else {
+                client.effect
+            }
         };
-        let some = clients.iter_mut().filter(|client| left > 0 || client.operation.is_some());
-        let Some(client) = some.min_by_key(next) else { return History::new(world.events) };
+        let some = clients
+            .iter_mut()
+            .filter(|client| left > 0 || client.operation.is_some());
+        let Some(client) = some.min_by_key(next) else {
+            return History::new(world.events);
+        };
         if client.operation.is_none() {
             left -= 1;
             world.invoke(client);
@@ -80,8 +94,10 @@ struct Clients {
 
 impl Clients {
     fn below(&mut self, limit: u64) -> u64 {
-        self.random =
-            self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.random = self
+            .random
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         let mixed = (self.random ^ (self.random >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
         (mixed >> 33) % limit
     }
@@ -101,8 +117,16 @@ impl Clients {
             2 if few => (Function::Cas, Value::new_pair(self.value(), self.value())),
             _ => (Function::Write, self.value()),
         };
-        let key = (self.shape.keys > 1).then(|| Value::Int(self.below(self.shape.keys as u64) as i64));
-        let event = Event { process: client.process, kind: Kind::Invoke, f, key, value, time: None };
+        let key =
+            (self.shape.keys > 1).then(|| Value::Int(self.below(self.shape.keys as u64) as i64));
+        let event = Event {
+            process: client.process,
+            kind: Kind::Invoke,
+            f,
+            key,
+            value,
+            time: None,
+        };
         self.events.push(event.clone());
         // The sum of two is a crude bell: long operations are rare.
         let length = 2 + self.below(1_000_000) + self.below(1_000_000);
@@ -114,8 +138,14 @@ impl Clients {
     fn act(&mut self, client: &mut Client) {
         let crashes = self.below(1_000) < self.shape.crashes;
         let takes_effect = !crashes || self.below(2) == 0;
-        let Some(event) = &mut client.operation else { return };
-        let key = if let Some(Value::Int(key)) = event.key { key as usize } else { 0 };
+        let Some(event) = &mut client.operation else {
+            return;
+        };
+        let key = if let Some(Value::Int(key)) = event.key {
+            key as usize
+        } else {
+            0
+        };
         let state = &mut self.state[key];
         let now = state[state.len() - 1].clone();
         event.kind = Kind::Ok;
@@ -145,7 +175,9 @@ impl Clients {
     }
 
     fn complete(&mut self, client: &mut Client) {
-        let Some(event) = client.operation.take() else { return };
+        let Some(event) = client.operation.take() else {
+            return;
+        };
         if event.kind == Kind::Info {
             client.process += self.shape.clients as u64;
         }

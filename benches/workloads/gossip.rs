@@ -1,12 +1,14 @@
-//! W2: each delivered message is answered by one to a random node; as many in
-//! flight as there are nodes; latency uniform 1–10 ms; a 16-byte payload; 1 % of
-//! messages lost, each sent anew by a 20 ms timer. The sender draws the loss, as in the peers' versions,
-//! so the network's own loss is not timed here.
+//! W2: each delivered message is answered by one to a random node; as many in flight as there are
+//! nodes; latency uniform 1–10 ms; a 16-byte payload; 1 % of messages lost, each sent anew by a
+//! 20 ms timer. The sender draws the loss, as in the peers' versions, so the network's own loss is
+//! not timed here.
 
 use std::convert::Infallible;
 
 use atropos::base::keys::Target;
-use atropos::base::{ClientId, Draw, Latency, NodeId, Probability, Seed, SimDuration, SimTime, Ticket};
+use atropos::base::{
+    ClientId, Draw, Latency, NodeId, Probability, Seed, SimDuration, SimTime, Ticket,
+};
 use atropos::engine::{World, WorldConfig};
 use atropos::faults::{Action, Fault, When};
 use atropos::network::{LinkConfig, LinkEffect, LossBursts, NetworkConfig};
@@ -50,7 +52,13 @@ impl Gossip {
         } else {
             let to = NodeId(ctx.random().below(u64::from(self.nodes)) as u32);
             let origin = u64::from(ctx.id().0);
-            ctx.send(to, Rumour { seen: self.seen, origin });
+            ctx.send(
+                to,
+                Rumour {
+                    seen: self.seen,
+                    origin,
+                },
+            );
         }
     }
 }
@@ -66,7 +74,11 @@ impl Process for Gossip {
     type Timer = u64;
 
     fn start(crowd: &Crowd, _: Boot<Infallible>, ctx: &mut Context<Self>) -> Self {
-        let mut gossip = Gossip { nodes: crowd.nodes, seen: 0, lost: 0 };
+        let mut gossip = Gossip {
+            nodes: crowd.nodes,
+            seen: 0,
+            lost: 0,
+        };
         (0..crowd.rumours).for_each(|_| gossip.pass_on(ctx));
         gossip
     }
@@ -79,7 +91,13 @@ impl Process for Gossip {
     fn on_timer(&mut self, _: u64, ctx: &mut Context<Self>) {
         self.pass_on(ctx);
     }
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
@@ -113,8 +131,17 @@ pub(crate) fn faulty(nodes: u32) -> World<Gossip> {
     };
     let disturb = |to, effect| {
         let node = |id| Some(Target::Nodes(vec![NodeId(id)]));
-        let action = Action::Links { from: node(0), to: node(to), effect };
-        Fault { when: When::once(SimTime::ZERO), action, lasts: None, max_down: None }
+        let action = Action::Links {
+            from: node(0),
+            to: node(to),
+            effect,
+        };
+        Fault {
+            when: When::once(SimTime::ZERO),
+            action,
+            lasts: None,
+            max_down: None,
+        }
     };
     let slow = disturb(1, LinkEffect::Slow(SimDuration::from_ms(5)));
     let degraded = disturb(2, LinkEffect::Reorder(rare(0.5), SimDuration::from_ms(5)));
@@ -122,8 +149,22 @@ pub(crate) fn faulty(nodes: u32) -> World<Gossip> {
 }
 
 fn world_on(mut links: LinkConfig, faults: Vec<Fault>, nodes: u32, rumours: u32) -> World<Gossip> {
-    links.latency = Latency::Uniform { min: SimDuration::from_ms(1), max: SimDuration::from_ms(10) };
-    let network = NetworkConfig { links, ..NetworkConfig::default() };
+    links.latency = Latency::Uniform {
+        min: SimDuration::from_ms(1),
+        max: SimDuration::from_ms(10),
+    };
+    let network = NetworkConfig {
+        links,
+        ..NetworkConfig::default()
+    };
     let crowd = Crowd { nodes, rumours };
-    World::new(WorldConfig { network, faults, ..WorldConfig::new(Seed(1), nodes) }, crowd, Vec::new())
+    World::new(
+        WorldConfig {
+            network,
+            faults,
+            ..WorldConfig::new(Seed(1), nodes)
+        },
+        crowd,
+        Vec::new(),
+    )
 }

@@ -63,7 +63,13 @@ impl Process for Heartbeats {
             Timer::Election => self.elections += 1,
         }
     }
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {

@@ -27,9 +27,16 @@ impl Observer<MultiPaxos> for Historian {
 
 /// A cluster of `nodes` that has found its leader.
 pub(crate) fn world(nodes: u32) -> MultiPaxosWorld {
-    let config = WorldConfig { network: network(), ..WorldConfig::new(Seed(1), nodes) };
+    let config = WorldConfig {
+        network: network(),
+        ..WorldConfig::new(Seed(1), nodes)
+    };
     let clients = ServiceClient::all(KvService::default(), &workload(), nodes);
     let mut world = World::new(config, MultiPaxosConfig::with_node_count(nodes), clients);
-    world.run_until(SimTime::ZERO + SimDuration::from_ms(1_000), u64::MAX, &mut ());
+    world.run_until(
+        SimTime::ZERO + SimDuration::from_ms(1_000),
+        u64::MAX,
+        &mut (),
+    );
     world
 }

@@ -27,9 +27,19 @@ impl Observer<Raft> for Historian {
 
 /// The network: uniform latencies, first in, first out.
 pub(crate) fn network() -> NetworkConfig {
-    let latency = Latency::Uniform { min: SimDuration::from_us(500), max: SimDuration::from_us(1_500) };
-    let links = LinkConfig { latency, ..LinkConfig::default() };
-    NetworkConfig { links, fifo: true, ..NetworkConfig::default() }
+    let latency = Latency::Uniform {
+        min: SimDuration::from_us(500),
+        max: SimDuration::from_us(1_500),
+    };
+    let links = LinkConfig {
+        latency,
+        ..LinkConfig::default()
+    };
+    NetworkConfig {
+        links,
+        fifo: true,
+        ..NetworkConfig::default()
+    }
 }
 
 /// The clients: eight, which only write.
@@ -40,7 +50,11 @@ pub(crate) fn workload() -> WorkloadConfig {
         think: Latency::ZERO,
         keys: 8,
         skew: 0.0,
-        mix: Mix { reads: 0, writes: 1, cas: 0 },
+        mix: Mix {
+            reads: 0,
+            writes: 1,
+            cas: 0,
+        },
         readers: 0,
         until: None,
         reads_back: false,
@@ -55,8 +69,15 @@ pub(crate) fn workload() -> WorkloadConfig {
 /// A cluster of `nodes` that has elected its leader.
 pub(crate) fn world(nodes: u32) -> RaftWorld {
     let clients = ServiceClient::all(KvService::default(), &workload(), nodes);
-    let config = WorldConfig { network: network(), ..WorldConfig::new(Seed(1), nodes) };
+    let config = WorldConfig {
+        network: network(),
+        ..WorldConfig::new(Seed(1), nodes)
+    };
     let mut world = World::new(config, RaftConfig::with_node_count(nodes), clients);
-    world.run_until(SimTime::ZERO + SimDuration::from_ms(1_000), u64::MAX, &mut ());
+    world.run_until(
+        SimTime::ZERO + SimDuration::from_ms(1_000),
+        u64::MAX,
+        &mut (),
+    );
     world
 }

@@ -33,7 +33,11 @@ pub(crate) fn flaky() -> Scenario {
 }
 
 fn read(text: &str) -> Scenario {
-    let source = scenario::Source { path: "seeds.toml", name: "seeds".into(), text: text.as_bytes() };
+    let source = scenario::Source {
+        path: "seeds.toml",
+        name: "seeds".into(),
+        text: text.as_bytes(),
+    };
     scenario::read(source, &registry::specs()).unwrap_or_else(|wrong| panic!("{wrong:?}"))
 }
 
@@ -46,12 +50,31 @@ pub(crate) fn run(scenario: &Scenario, seed: u64) -> u64 {
 
 /// A minute of the same cluster without clients and observers. Returns the number of events.
 pub(crate) fn idle(seed: u64) -> u64 {
-    let latency = Latency::Uniform { min: SimDuration::from_us(500), max: SimDuration::from_us(1_500) };
-    let links = LinkConfig { latency, ..LinkConfig::default() };
-    let network = NetworkConfig { links, ..NetworkConfig::default() };
+    let latency = Latency::Uniform {
+        min: SimDuration::from_us(500),
+        max: SimDuration::from_us(1_500),
+    };
+    let links = LinkConfig {
+        latency,
+        ..LinkConfig::default()
+    };
+    let network = NetworkConfig {
+        links,
+        ..NetworkConfig::default()
+    };
     let config = RaftConfig::with_node_count(5);
-    let mut world: World<Raft> =
-        World::new(WorldConfig { network, ..WorldConfig::new(Seed(seed), 5) }, config, Vec::new());
-    world.run_until(SimTime::ZERO + SimDuration::from_secs(SECONDS), u64::MAX, &mut ());
+    let mut world: World<Raft> = World::new(
+        WorldConfig {
+            network,
+            ..WorldConfig::new(Seed(seed), 5)
+        },
+        config,
+        Vec::new(),
+    );
+    world.run_until(
+        SimTime::ZERO + SimDuration::from_secs(SECONDS),
+        u64::MAX,
+        &mut (),
+    );
     world.counters().events
 }

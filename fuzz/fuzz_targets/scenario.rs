@@ -15,10 +15,19 @@ fuzz_target!(|bytes: &[u8]| {
     let (base, set) = parted(rest);
     let set = String::from_utf8_lossy(set);
     let set: Vec<String> = set.lines().map(str::to_owned).collect();
-    let open = |_: &str, _: &str| Ok(Opened { path: "base.toml".to_owned(), text: base.to_vec() });
+    let open = |_: &str, _: &str| {
+        Ok(Opened {
+            path: "base.toml".to_owned(),
+            text: base.to_vec(),
+        })
+    };
     let specs = registry::specs();
     let reader = Reader::new(&specs).set(&set).opener(&open);
-    if let Err(diagnostics) = reader.read(Source { path: "fuzz.toml", name: "fuzz".to_owned(), text }) {
+    if let Err(diagnostics) = reader.read(Source {
+        path: "fuzz.toml",
+        name: "fuzz".to_owned(),
+        text,
+    }) {
         assert!(!diagnostics.problems().is_empty());
         assert!(!diagnostics.render(true).is_empty());
     }

@@ -43,10 +43,18 @@ mod tests {
     fn ballots_are_ordered_by_round_then_by_owner() {
         let (early, late) = (Ballot::new(3, NodeId(9)), Ballot::new(4, NodeId(0)));
         assert!(
-            Ballot::NONE < Ballot::new(1, NodeId(0)) && early < late && early < Ballot::new(3, NodeId(10))
+            Ballot::NONE < Ballot::new(1, NodeId(0))
+                && early < late
+                && early < Ballot::new(3, NodeId(10))
         );
-        assert_eq!((late.round(), late.owner(), Ballot::NONE.owner()), (4, Some(NodeId(0)), None));
-        assert_eq!(early.next_ballot_for_node(NodeId(2)), Ballot::new(4, NodeId(2)));
+        assert_eq!(
+            (late.round(), late.owner(), Ballot::NONE.owner()),
+            (4, Some(NodeId(0)), None)
+        );
+        assert_eq!(
+            early.next_ballot_for_node(NodeId(2)),
+            Ballot::new(4, NodeId(2))
+        );
         assert_eq!(format!("{early:?} {:?}", Ballot::NONE), "3.9 0.0");
     }
 }

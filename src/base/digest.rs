@@ -1,14 +1,16 @@
-//! The 64-bit fingerprint of a run: a hash of the time, target, kind and payload of every event. The same
-//! scenario and seed give the same digest on every platform.
+//! The 64-bit fingerprint of a run: a hash of the time, target, kind and payload of every event.
+//! The same scenario and seed give the same digest on every platform.
 //!
-//! Event payloads must not contain slices such as `[u32]`, because their hash depends on the byte order.
+//! Event payloads must not contain slices such as `[u32]`, because their hash depends on the byte
+//! order.
 
 use std::fmt;
 use std::hash::Hasher;
 
 use super::fate::{GOLDEN, mix_bits, multiply_and_fold};
 
-/// The version of the digest algorithm. Increase the version if an unchanged scenario gets a new digest.
+/// The version of the digest algorithm. Increase the version if an unchanged scenario gets a new
+/// digest.
 pub const DIGEST_SCHEME: u32 = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,14 +23,16 @@ impl Digest {
 
     #[inline]
     pub fn hash_u64(&mut self, word: u64) {
-        // The addition keeps the earlier words in the digest, even if the multiplication gives zero.
+        // The addition keeps the earlier words in the digest, even if the multiplication gives
+        // zero.
         self.0 = multiply_and_fold(self.0 ^ word, GOLDEN).wrapping_add(self.0.rotate_left(23));
     }
 
     /// Hashes two 64-bit words with a single multiplication.
     #[inline]
     pub fn hash_u64_pair(&mut self, first: u64, second: u64) {
-        self.0 = multiply_and_fold(self.0 ^ first, GOLDEN ^ second).wrapping_add(self.0.rotate_left(23));
+        self.0 =
+            multiply_and_fold(self.0 ^ first, GOLDEN ^ second).wrapping_add(self.0.rotate_left(23));
     }
 
     pub const fn value(self) -> u64 {

@@ -1,7 +1,8 @@
 //! Generates the random properties of each message, such as loss and latency.
 //!
-//! Each random number is a hash of the seed, the link, the send time and the index of the message, so links
-//! need no random number generator. The index counts messages with the same sender and send time.
+//! Each random number is a hash of the seed, the link, the send time and the index of the message,
+//! so links need no random number generator. The index counts messages with the same sender and
+//! send time.
 
 use super::{Draw, LinkId, RandomStream, RandomStreamId, Seed, SimTime, SkipAhead};
 
@@ -40,12 +41,18 @@ impl NetworkRngSeed {
 
     pub fn derive_network_rng_seed(seed: Seed, name: RandomStreamId) -> Self {
         let mut stream = RandomStream::new(seed, name);
-        NetworkRngSeed { link: stream.next_u64(), multiplier: stream.next_u64() | 1 }
+        NetworkRngSeed {
+            link: stream.next_u64(),
+            multiplier: stream.next_u64() | 1,
+        }
     }
 
     #[inline]
     pub fn derive_link_rng_seed(self, link: LinkId) -> LinkRngSeed {
-        LinkRngSeed(multiply_and_fold(link.as_packed_integer() ^ self.link, self.multiplier))
+        LinkRngSeed(multiply_and_fold(
+            link.as_packed_integer() ^ self.link,
+            self.multiplier,
+        ))
     }
 }
 
@@ -120,7 +127,8 @@ mod tests {
         for from in 0..10 {
             for at in 0..2_000 {
                 for nth in 0..5 {
-                    let mut message = create_message_rng(7, from, (from + 1) % 10, at * 1_000_000, nth);
+                    let mut message =
+                        create_message_rng(7, from, (from + 1) % 10, at * 1_000_000, nth);
                     let (first_hit, second_hit) = (message.chance(tenth), message.chance(tenth));
                     hit_count += u64::from(first_hit);
                     common_hit_count += u64::from(first_hit && second_hit);
@@ -133,6 +141,9 @@ mod tests {
             (count as f64 - total as f64 * p).abs() < 4.0 * sigma
         };
         assert!(within(hit_count, 0.1), "{hit_count} of {total}");
-        assert!(within(common_hit_count, 0.01), "{common_hit_count} of {total}");
+        assert!(
+            within(common_hit_count, 0.01),
+            "{common_hit_count} of {total}"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! A run can change its seed at given times. Two runs with the same first seeds are equal until they fork.
+//! A run can change its seed at given times. Two runs with the same first seeds are equal until
+//! they fork.
 
 use std::fmt;
 use std::str::FromStr;
@@ -35,7 +36,10 @@ impl ForkedSeed {
     pub const MAX_FORKS: usize = 6;
 
     pub fn new(seed: Seed, forks: &[Fork]) -> Self {
-        ForkedSeed { seed, forks: forks.to_vec() }
+        ForkedSeed {
+            seed,
+            forks: forks.to_vec(),
+        }
     }
 
     /// Returns the seed that determines the end of the run.
@@ -65,20 +69,31 @@ impl FromStr for ForkedSeed {
         };
         let mut forked = ForkedSeed::from(seed.parse::<Seed>()?);
         for fork in forks.split('+') {
-            let expected = || format!("`{fork}` is not a fork: expected SEED@TIME, as in 0x2a+0x77@1.5s");
-            let (seed, time) =
-                fork.split_once('@').filter(|(seed, _)| !seed.is_empty()).ok_or_else(expected)?;
-            let at = SimTime::ZERO + parse_duration(time).map_err(|why| format!("in `{fork}`: {why}"))?;
+            let expected =
+                || format!("`{fork}` is not a fork: expected SEED@TIME, as in 0x2a+0x77@1.5s");
+            let (seed, time) = fork
+                .split_once('@')
+                .filter(|(seed, _)| !seed.is_empty())
+                .ok_or_else(expected)?;
+            let at = SimTime::ZERO
+                + parse_duration(time).map_err(|why| format!("in `{fork}`: {why}"))?;
             let earlier = forked.forks.last().map_or(SimTime::ZERO, |fork| fork.at);
             if at <= earlier {
-                return Err(format!("the fork `{fork}` must be later than {}", format_seconds(earlier)));
+                return Err(format!(
+                    "the fork `{fork}` must be later than {}",
+                    format_seconds(earlier)
+                ));
             }
-            forked.forks.push(Fork { at, seed: seed.parse()? });
+            forked.forks.push(Fork {
+                at,
+                seed: seed.parse()?,
+            });
         }
         match forked.forks.len() {
-            count if count > Self::MAX_FORKS => {
-                Err(format!("a seed has at most {} forks, found {count}", Self::MAX_FORKS))
-            }
+            count if count > Self::MAX_FORKS => Err(format!(
+                "a seed has at most {} forks, found {count}",
+                Self::MAX_FORKS
+            )),
             _ => Ok(forked),
         }
     }
@@ -87,7 +102,9 @@ impl FromStr for ForkedSeed {
 impl fmt::Display for ForkedSeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.seed)?;
-        self.forks.iter().try_for_each(|Fork { at, seed }| write!(f, "+{seed}@{}", format_seconds(*at)))
+        self.forks
+            .iter()
+            .try_for_each(|Fork { at, seed }| write!(f, "+{seed}@{}", format_seconds(*at)))
     }
 }
 
@@ -126,7 +143,10 @@ mod tests {
             ("1+2@soon", "in `2@soon`: "),
             ("1+2@0s", "must be later than 0s"),
             ("1+2@10s+3@1.5s", "the fork `3@1.5s` must be later than 10s"),
-            ("0+1@1s+2@2s+3@3s+4@4s+5@5s+6@6s+7@7s", "at most 6 forks, found 7"),
+            (
+                "0+1@1s+2@2s+3@3s+4@4s+5@5s+6@6s+7@7s",
+                "at most 6 forks, found 7",
+            ),
         ] {
             let error = text.parse::<ForkedSeed>().unwrap_err();
             assert!(error.contains(expected), "{text}: {error}");

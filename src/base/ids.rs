@@ -72,7 +72,11 @@ impl Address {
 
     /// Returns `None` for the address of a client.
     pub const fn as_node(self) -> Option<NodeId> {
-        if self.0 & Self::CLIENT == 0 { Some(NodeId(self.0)) } else { None }
+        if self.0 & Self::CLIENT == 0 {
+            Some(NodeId(self.0))
+        } else {
+            None
+        }
     }
 }
 
@@ -92,7 +96,10 @@ impl From<ClientId> for Address {
 
 impl LinkId {
     pub fn new(from: impl Into<Address>, to: impl Into<Address>) -> Self {
-        LinkId { from: from.into(), to: to.into() }
+        LinkId {
+            from: from.into(),
+            to: to.into(),
+        }
     }
 
     /// Packs the sender of the link into the high 32 bits, and the receiver into the low 32 bits.
@@ -132,7 +139,8 @@ pub struct Ticket(pub u64);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Damaged {
-    /// A crash interrupted the write of the last record. Only the next restart reads the torn record.
+    /// A crash interrupted the write of the last record. Only the next restart reads the torn
+    /// record.
     Torn,
     /// The checksum of a durable record does not match.
     Corrupt,

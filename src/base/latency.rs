@@ -1,6 +1,7 @@
 //! Distributions of durations, such as the latency of messages and disk syncs.
 //!
-//! Logarithms and powers come from `libm`, because those of the standard library depend on the platform.
+//! Logarithms and powers come from `libm`, because those of the standard library depend on the
+//! platform.
 
 use std::collections::BTreeMap;
 use std::hash::Hasher;
@@ -37,29 +38,33 @@ impl Latency {
     }
 
     pub fn max_sample(&self) -> SimDuration {
-        // The smallest random float is 2^-53, so exponential samples are at most ln 2^53 = 36.74. The method
-        // of Box and Muller turns random floats of at least 2^-53 into normal samples of at most 8.57.
+        // The smallest random float is 2^-53, so exponential samples are at most ln 2^53 = 36.74.
+        // The method of Box and Muller turns random floats of at least 2^-53 into normal samples of
+        // at most 8.57.
         self.find_upper_quantile(36.8, 8.6)
     }
 
     pub fn percentile_99_9(&self) -> SimDuration {
         match self {
             Latency::Empirical(samples) => samples.find_quantile(u64::MAX / 1_000 * 999),
-            // The 99.9th percentiles of the standard exponential and normal distributions are 6.91 and 3.09.
+            // The 99.9th percentiles of the standard exponential and normal distributions are 6.91
+            // and 3.09.
             _ => self.find_upper_quantile(6.91, 3.09),
         }
     }
 
     pub fn median(&self) -> SimDuration {
         match self {
-            Latency::Uniform { min, max } => SimDuration::from_ns(u64::midpoint(min.as_ns(), max.as_ns())),
+            Latency::Uniform { min, max } => {
+                SimDuration::from_ns(u64::midpoint(min.as_ns(), max.as_ns()))
+            }
             Latency::Empirical(samples) => samples.find_quantile(1 << 63),
             _ => self.find_upper_quantile(std::f64::consts::LN_2, 0.0),
         }
     }
 
-    /// The caller passes two quantiles for the same probability: `exponential` of the standard exponential
-    /// distribution, and `normal` of the standard normal distribution.
+    /// The caller passes two quantiles for the same probability: `exponential` of the standard
+    /// exponential distribution, and `normal` of the standard normal distribution.
     fn find_upper_quantile(&self, exponential: f64, normal: f64) -> SimDuration {
         let ns = |duration: SimDuration| duration.as_ns() as f64;
         let longest = match self {
@@ -81,10 +86,14 @@ impl Latency {
         }
     }
 
-    /// Panics if the minimum is above the maximum or the mean. Scenario files cannot have such a latency.
+    /// Panics if the minimum is above the maximum or the mean. Scenario files cannot have such a
+    /// latency.
     pub(crate) fn check_range(&self, subject: &str) {
         if let Latency::Uniform { min, max } | Latency::Exponential { min, mean: max } = self {
-            assert!(min <= max, "{subject} has the minimum {min}, which is above {max}");
+            assert!(
+                min <= max,
+                "{subject} has the minimum {min}, which is above {max}"
+            );
         }
     }
 
@@ -92,7 +101,9 @@ impl Latency {
     pub fn sample(&self, draw: &mut impl Draw) -> SimDuration {
         match self {
             Latency::Constant(d) => *d,
-            Latency::Uniform { min, max } => SimDuration::from_ns(draw.between(min.as_ns(), max.as_ns())),
+            Latency::Uniform { min, max } => {
+                SimDuration::from_ns(draw.between(min.as_ns(), max.as_ns()))
+            }
             _ => self.sample_nonuniform_latency(draw),
         }
     }
@@ -103,9 +114,15 @@ impl Latency {
         let sample = match *self {
             Latency::Empirical(ref samples) => return samples.find_quantile(rng.next_u64()),
             Latency::Constant(min) | Latency::Uniform { min, .. } => ns(min),
-            Latency::Exponential { min, mean } => ns(min) - ns(mean - min) * libm::log(rng.random_fraction()),
-            Latency::Lognormal { median, sigma } => ns(median) * libm::exp(sigma * draw_standard_normal(rng)),
-            Latency::Pareto { min, alpha } => ns(min) * libm::pow(rng.random_fraction(), -1.0 / alpha),
+            Latency::Exponential { min, mean } => {
+                ns(min) - ns(mean - min) * libm::log(rng.random_fraction())
+            }
+            Latency::Lognormal { median, sigma } => {
+                ns(median) * libm::exp(sigma * draw_standard_normal(rng))
+            }
+            Latency::Pareto { min, alpha } => {
+                ns(min) * libm::pow(rng.random_fraction(), -1.0 / alpha)
+            }
         };
         SimDuration::from_ns(libm::round(sample.clamp(0.0, LONGEST_NS)) as u64)
     }
@@ -140,7 +157,11 @@ impl LatencySamples {
             distinct.push((value, count));
             count = count.checked_add(times)?;
         }
-        (count > 0).then(|| LatencySamples { source: source.into(), distinct, count })
+        (count > 0).then(|| LatencySamples {
+            source: source.into(),
+            distinct,
+            count,
+        })
     }
 
     pub fn min_sample(&self) -> SimDuration {
@@ -161,12 +182,16 @@ impl LatencySamples {
         digest
     }
 
-    /// Returns the quantile for the probability `share / 2^64`, by definition 7 of Hyndman and Fan (1996).
+    /// Returns the quantile for the probability `share / 2^64`, by definition 7 of Hyndman and Fan
+    /// (1996).
     fn find_quantile(&self, share: u64) -> SimDuration {
         // The position in the sorted samples is a fixed-point number with 64 fractional bits.
         let place = u128::from(share) * u128::from(self.count - 1);
         let (whole, part) = ((place >> 64) as u64, place as u64);
-        let at = self.distinct.partition_point(|(_, shorter)| *shorter <= whole) - 1;
+        let at = self
+            .distinct
+            .partition_point(|(_, shorter)| *shorter <= whole)
+            - 1;
         let below = self.distinct[at].0.as_ns();
         let above = match self.distinct.get(at + 1) {
             Some((next, shorter)) if *shorter == whole + 1 => next.as_ns(),
@@ -185,8 +210,10 @@ mod samples_tests {
     use super::*;
 
     fn create_samples_from_ns(measured: &[(u64, u64)]) -> LatencySamples {
-        let measured: Vec<(SimDuration, u64)> =
-            measured.iter().map(|(ns, times)| (SimDuration::from_ns(*ns), *times)).collect();
+        let measured: Vec<(SimDuration, u64)> = measured
+            .iter()
+            .map(|(ns, times)| (SimDuration::from_ns(*ns), *times))
+            .collect();
         LatencySamples::new("a.csv", &measured).unwrap()
     }
 
@@ -223,28 +250,51 @@ mod samples_tests {
     fn extreme_random_numbers_give_extreme_latencies() {
         let samples = create_samples_from_ns(&[(700, 1), (100, 3), (400, 2)]);
         assert_eq!(
-            (samples.min_sample().as_ns(), samples.max_sample().as_ns(), samples.count),
+            (
+                samples.min_sample().as_ns(),
+                samples.max_sample().as_ns(),
+                samples.count
+            ),
             (100, 700, 6)
         );
         assert_eq!(samples.find_quantile(0).as_ns(), 100);
         assert_eq!(samples.find_quantile(u64::MAX).as_ns(), 700);
-        assert_eq!(create_samples_from_ns(&[(9, 1)]).find_quantile(u64::MAX).as_ns(), 9);
+        assert_eq!(
+            create_samples_from_ns(&[(9, 1)])
+                .find_quantile(u64::MAX)
+                .as_ns(),
+            9
+        );
         assert!(
-            LatencySamples::new("a.csv", &[(SimDuration::ZERO, u64::MAX), (SimDuration::ZERO, 1)]).is_none()
+            LatencySamples::new(
+                "a.csv",
+                &[(SimDuration::ZERO, u64::MAX), (SimDuration::ZERO, 1)]
+            )
+            .is_none()
         );
     }
 
     #[test]
     fn samples_follow_the_measured_distribution() {
-        let samples =
-            create_samples_from_ns(&[10, 20, 40, 80, 160, 320, 640, 1_280, 2_560].map(|ns| (ns * 1_000, 1)));
+        let samples = create_samples_from_ns(
+            &[10, 20, 40, 80, 160, 320, 640, 1_280, 2_560].map(|ns| (ns * 1_000, 1)),
+        );
         let mut stream = RandomStream::new(Seed(5), RandomStreamId::Network);
-        let drawn: Vec<u64> =
-            (0..1_000_000).map(|_| samples.find_quantile(stream.next_u64()).as_ns()).collect();
-        for (bound, share) in [(20_000, 0.125), (160_000, 0.5), (640_000, 0.75), (1_280_000, 0.875)] {
+        let drawn: Vec<u64> = (0..1_000_000)
+            .map(|_| samples.find_quantile(stream.next_u64()).as_ns())
+            .collect();
+        for (bound, share) in [
+            (20_000, 0.125),
+            (160_000, 0.5),
+            (640_000, 0.75),
+            (1_280_000, 0.875),
+        ] {
             let below = drawn.iter().filter(|ns| **ns < bound).count() as f64;
             let sigma = (1e6f64 * share * (1.0 - share)).sqrt();
-            assert!((below - 1e6 * share).abs() < 3.0 * sigma, "{below} below {bound}");
+            assert!(
+                (below - 1e6 * share).abs() < 3.0 * sigma,
+                "{below} below {bound}"
+            );
         }
     }
 
@@ -264,7 +314,9 @@ mod tests {
 
     fn draw_sorted_samples(latency: &Latency) -> Vec<f64> {
         let mut stream = RandomStream::new(Seed(3), RandomStreamId::Network);
-        let mut all: Vec<f64> = (0..40_000).map(|_| latency.sample(&mut stream).as_ms_f64()).collect();
+        let mut all: Vec<f64> = (0..40_000)
+            .map(|_| latency.sample(&mut stream).as_ms_f64())
+            .collect();
         all.sort_by(f64::total_cmp);
         all
     }
@@ -276,19 +328,31 @@ mod tests {
     #[test]
     fn samples_have_the_configured_mean() {
         let ms = SimDuration::from_ms;
-        let uniform = draw_sorted_samples(&Latency::Uniform { min: ms(1), max: ms(3) });
+        let uniform = draw_sorted_samples(&Latency::Uniform {
+            min: ms(1),
+            max: ms(3),
+        });
         assert!((compute_mean(&uniform) - 2.0).abs() < 0.02);
         assert!(uniform[0] >= 1.0 && uniform[uniform.len() - 1] <= 3.0);
 
-        let exponential = draw_sorted_samples(&Latency::Exponential { min: ms(1), mean: ms(3) });
+        let exponential = draw_sorted_samples(&Latency::Exponential {
+            min: ms(1),
+            mean: ms(3),
+        });
         assert!((compute_mean(&exponential) - 3.0).abs() < 0.06);
         assert!(exponential[0] >= 1.0);
 
-        let lognormal = draw_sorted_samples(&Latency::Lognormal { median: ms(10), sigma: 0.5 });
+        let lognormal = draw_sorted_samples(&Latency::Lognormal {
+            median: ms(10),
+            sigma: 0.5,
+        });
         assert!((lognormal[lognormal.len() / 2] - 10.0).abs() < 0.2);
         assert!((compute_mean(&lognormal) - 10.0 * libm::exp(0.125)).abs() < 0.3);
 
-        let pareto = draw_sorted_samples(&Latency::Pareto { min: ms(1), alpha: 3.0 });
+        let pareto = draw_sorted_samples(&Latency::Pareto {
+            min: ms(1),
+            alpha: 3.0,
+        });
         assert!((compute_mean(&pareto) - 1.5).abs() < 0.05);
         assert!(pareto[0] >= 1.0);
     }
@@ -297,10 +361,22 @@ mod tests {
     fn half_of_the_samples_are_below_the_median() {
         let ms = SimDuration::from_ms;
         for latency in [
-            Latency::Uniform { min: ms(1), max: ms(3) },
-            Latency::Exponential { min: ms(1), mean: ms(3) },
-            Latency::Lognormal { median: ms(10), sigma: 0.5 },
-            Latency::Pareto { min: ms(1), alpha: 3.0 },
+            Latency::Uniform {
+                min: ms(1),
+                max: ms(3),
+            },
+            Latency::Exponential {
+                min: ms(1),
+                mean: ms(3),
+            },
+            Latency::Lognormal {
+                median: ms(10),
+                sigma: 0.5,
+            },
+            Latency::Pareto {
+                min: ms(1),
+                alpha: 3.0,
+            },
         ] {
             let all = draw_sorted_samples(&latency);
             let ratio = all[all.len() / 2] / latency.median().as_ms_f64();
@@ -311,7 +387,10 @@ mod tests {
     #[test]
     fn samples_never_exceed_a_day() {
         let mut stream = RandomStream::new(Seed(3), RandomStreamId::Network);
-        let wild = Latency::Pareto { min: SimDuration::from_secs(60), alpha: 0.01 };
+        let wild = Latency::Pareto {
+            min: SimDuration::from_secs(60),
+            alpha: 0.01,
+        };
         assert!((0..1000).all(|_| wild.sample(&mut stream) <= SimDuration::from_secs(86_400)));
     }
 }

@@ -1,7 +1,8 @@
 //! Lets code that numbers its own nodes from 0 print the ids of the cluster.
 //!
-//! The protocol of a role or of a group calls its first node `NodeId(0)`, whichever node of the cluster that is.
-//! While such code formats a text, the `Display` and `Debug` of [`NodeId`] translate each number.
+//! The protocol of a role or of a group calls its first node `NodeId(0)`, whichever node of the
+//! cluster that is. While such code formats a text, the `Display` and `Debug` of [`NodeId`]
+//! translate each number.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -44,7 +45,9 @@ pub(super) fn write_node_name(node: NodeId, f: &mut fmt::Formatter<'_>) -> fmt::
     GROUP.with_borrow(|group| match group {
         None => write!(f, "n{number}"),
         Some(GroupNames::Members) => write!(f, "r{number}"),
-        Some(GroupNames::Servers(servers)) => write!(f, "n{}", servers[number as usize % servers.len()].0),
+        Some(GroupNames::Servers(servers)) => {
+            write!(f, "n{}", servers[number as usize % servers.len()].0)
+        }
     })
 }
 
@@ -76,7 +79,10 @@ mod tests {
         let format = || format!("key n1 on {:?}", [NodeId(1)]);
         let servers = GroupNames::Servers([NodeId(7), NodeId(4)].into());
 
-        assert_eq!(name_nodes_of_role(2, || name_nodes_of_role(3, format)), "key n1 on [n6]");
+        assert_eq!(
+            name_nodes_of_role(2, || name_nodes_of_role(3, format)),
+            "key n1 on [n6]"
+        );
         assert_eq!(name_nodes_of_group(servers, format), "key n1 on [n4]");
         assert_eq!(
             name_nodes_of_role(2, || name_nodes_of_group(GroupNames::Members, format)),
@@ -88,7 +94,10 @@ mod tests {
     #[test]
     fn panic_restores_the_numbering() {
         let fail = || name_nodes_of_role(2, || std::panic::resume_unwind(Box::new(())));
-        assert!(std::panic::catch_unwind(|| name_nodes_of_group::<()>(GroupNames::Members, fail)).is_err());
+        assert!(
+            std::panic::catch_unwind(|| name_nodes_of_group::<()>(GroupNames::Members, fail))
+                .is_err()
+        );
         assert_eq!(NodeId(1).to_string(), "n1");
     }
 }

@@ -1,7 +1,7 @@
 //! Prefetches cache lines. Only this file contains `unsafe` code.
 //!
-//! In a large cluster, cache misses dominate the run time, so the event loop prefetches the next node.
-//! Prefetching doubles the speed of runs with 100,000 nodes.
+//! In a large cluster, cache misses dominate the run time, so the event loop prefetches the next
+//! node. Prefetching doubles the speed of runs with 100,000 nodes.
 
 /// Prefetches the cache line at `place` on x86-64, and does nothing on other processors.
 #[inline(always)]

@@ -1,7 +1,8 @@
 //! Makes random choices with integer arithmetic.
 //!
-//! Every random choice uses exactly one number of the stream, so a changed probability does not affect later
-//! choices. The crate `rand` does not guarantee the same random numbers in every version.
+//! Every random choice uses exactly one number of the stream, so a changed probability does not
+//! affect later choices. The crate `rand` does not guarantee the same random numbers in every
+//! version.
 
 pub trait Draw {
     fn next_u64(&mut self) -> u64;
@@ -61,8 +62,11 @@ impl Probability {
 
     /// Converts the float `p`. Returns `None` if `p` is outside of `0.0..=1.0`.
     pub fn new(p: f64) -> Option<Self> {
-        // Multiplication by a power of two is exact. If `p` is 1.0, the cast saturates at `u64::MAX`.
-        (0.0..=1.0).contains(&p).then_some(Probability((p * 18_446_744_073_709_551_616.0) as u64))
+        // Multiplication by a power of two is exact. If `p` is 1.0, the cast saturates at
+        // `u64::MAX`.
+        (0.0..=1.0)
+            .contains(&p)
+            .then_some(Probability((p * 18_446_744_073_709_551_616.0) as u64))
     }
 
     pub const fn is_zero(self) -> bool {

@@ -3,7 +3,8 @@
 //!
 //! 1. SplitMix64 expands the seed to a ChaCha8 key.
 //! 2. ChaCha8 generates a 64-bit key for each stream.
-//! 3. SplitMix64 generates the random numbers, because its state needs only 16 bytes instead of 300.
+//! 3. SplitMix64 generates the random numbers, because its state needs only 16 bytes instead
+//!    of 300.
 
 use std::fmt;
 use std::num::NonZeroU64;
@@ -86,7 +87,10 @@ impl RandomStream {
         }
         let mut rng = ChaCha8Rng::from_seed(key);
         rng.set_stream(name.random_stream_id());
-        RandomStream { key: NonZeroU64::new(rng.next_u64()).unwrap_or(NonZeroU64::MIN), draw_count: 0 }
+        RandomStream {
+            key: NonZeroU64::new(rng.next_u64()).unwrap_or(NonZeroU64::MIN),
+            draw_count: 0,
+        }
     }
 
     pub fn count_drawn_numbers(&self) -> u64 {
@@ -99,7 +103,11 @@ impl Draw for RandomStream {
     fn next_u64(&mut self) -> u64 {
         // The counter never wraps, because no run draws 2^64 random numbers.
         self.draw_count = self.draw_count.wrapping_add(1);
-        mix_bits(self.key.get().wrapping_add(self.draw_count.wrapping_mul(GOLDEN)))
+        mix_bits(
+            self.key
+                .get()
+                .wrapping_add(self.draw_count.wrapping_mul(GOLDEN)),
+        )
     }
 }
 
@@ -113,7 +121,9 @@ impl FromStr for Seed {
         let hex = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
         let (digits, radix) = hex.map_or((text, 10), |hex| (hex, 16));
         // `from_str_radix` accepts a sign, but a seed has no sign.
-        let seed = u64::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with('+'));
+        let seed = u64::from_str_radix(digits, radix)
+            .ok()
+            .filter(|_| !digits.starts_with('+'));
         seed.map(Seed).ok_or_else(|| {
             let range = format!("expected a whole number from 0 to {}", u64::MAX);
             format!("`{text}` is not a seed: {range}, in decimal (42) or hexadecimal (0x2a)")
@@ -141,7 +151,16 @@ mod seed_tests {
 
     #[test]
     fn invalid_seeds_are_rejected() {
-        for text in ["", "0x", "-1", "+1", "0x+1", "1.5", "18446744073709551616", "seed"] {
+        for text in [
+            "",
+            "0x",
+            "-1",
+            "+1",
+            "0x+1",
+            "1.5",
+            "18446744073709551616",
+            "seed",
+        ] {
             assert!(text.parse::<Seed>().is_err(), "{text}");
         }
     }
@@ -157,8 +176,14 @@ mod tests {
         let first = |name| RandomStream::new(Seed(42), name).next_u64();
         // If the first random number of a stream changes, so do the digests of all runs.
         assert_eq!(first(RandomStreamId::Network), GOLDEN_NETWORK);
-        assert_ne!(first(RandomStreamId::Node(NodeId(0))), first(RandomStreamId::Node(NodeId(1))));
-        assert_ne!(first(RandomStreamId::Node(NodeId(0))), first(RandomStreamId::Disk(NodeId(0))));
+        assert_ne!(
+            first(RandomStreamId::Node(NodeId(0))),
+            first(RandomStreamId::Node(NodeId(1)))
+        );
+        assert_ne!(
+            first(RandomStreamId::Node(NodeId(0))),
+            first(RandomStreamId::Disk(NodeId(0)))
+        );
     }
 
     #[test]
@@ -171,7 +196,10 @@ mod tests {
         let (mut hit_count, mut common_hit_count) = (0u64, 0u64);
         for node in 0..2_000 {
             hit_count += hits(node).filter(|hit| *hit).count() as u64;
-            common_hit_count += hits(node).zip(hits(node + 1)).filter(|(a, b)| *a && *b).count() as u64;
+            common_hit_count += hits(node)
+                .zip(hits(node + 1))
+                .filter(|(a, b)| *a && *b)
+                .count() as u64;
         }
         let within = |count: u64, p: f64| {
             let sigma = (200_000.0 * p * (1.0 - p)).sqrt();

@@ -19,7 +19,10 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
     }
 
     pub fn with_capacity(count: usize) -> Self {
-        HashTable(HashMap::with_capacity_and_hasher(count, BuildHasherDefault::default()))
+        HashTable(HashMap::with_capacity_and_hasher(
+            count,
+            BuildHasherDefault::default(),
+        ))
     }
 
     pub fn len(&self) -> usize {
@@ -30,14 +33,22 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
         self.0.is_empty()
     }
 
-    /// Estimates the peak memory of the table during `additional` insertions. A full table is copied to a
-    /// table of twice the size.
+    /// Estimates the peak memory of the table during `additional` insertions. A full table is
+    /// copied to a table of twice the size.
     pub fn estimate_peak_bytes(&self, additional: usize) -> usize {
         let capacity = self.0.capacity();
         // The standard map fills at most 7 of 8 slots, and has a control byte for each slot.
-        let slots = if capacity == 0 { 0 } else { (capacity * 8).div_ceil(7).next_power_of_two() };
+        let slots = if capacity == 0 {
+            0
+        } else {
+            (capacity * 8).div_ceil(7).next_power_of_two()
+        };
         let bytes = slots * (size_of::<(K, V)>() + 1);
-        if self.0.len() + additional <= capacity { bytes } else { 3 * bytes }
+        if self.0.len() + additional <= capacity {
+            bytes
+        } else {
+            3 * bytes
+        }
     }
 
     pub fn contains(&self, key: &K) -> bool {
@@ -95,7 +106,10 @@ mod tests {
             let predicted = table.estimate_peak_bytes(1);
             table.insert(key, 0);
             let bytes = table.estimate_peak_bytes(0);
-            assert!(bytes >= 17 * table.len() && bytes <= 40 * table.len() + 200, "{bytes}");
+            assert!(
+                bytes >= 17 * table.len() && bytes <= 40 * table.len() + 200,
+                "{bytes}"
+            );
             assert!(
                 key == 0 || bytes == before || bytes + before == predicted,
                 "{bytes} after {before}, {predicted}"

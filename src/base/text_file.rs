@@ -22,10 +22,15 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
         text.to_owned()
     } else {
         let text = encoding.decode_without_bom_handling_and_without_replacement(&bytes[mark..]);
-        text.ok_or("this file contains invalid UTF-16: save it as UTF-8")?.into_owned()
+        text.ok_or("this file contains invalid UTF-16: save it as UTF-8")?
+            .into_owned()
     };
     // Classic Mac OS ends each line with a carriage return, without a line feed.
-    Ok(if text.contains('\n') { text } else { text.replace('\r', "\n") })
+    Ok(if text.contains('\n') {
+        text
+    } else {
+        text.replace('\r', "\n")
+    })
 }
 
 #[cfg(test)]
@@ -35,8 +40,9 @@ mod tests {
     #[test]
     fn utf8_and_utf16_are_decoded() {
         let text = "Zürich,1\r\nOhio,2\r\n";
-        let utf16 =
-            |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
+        let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| {
+            text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>()
+        };
         let marked = format!("\u{feff}{text}");
         for bytes in [
             text.as_bytes().to_vec(),
@@ -56,6 +62,10 @@ mod tests {
     fn encoding_error_contains_the_line_number() {
         let error = decode_text(b"a\nZ\xfcrich").unwrap_err();
         assert!(error.contains("found the byte 0xfc in line 2"), "{error}");
-        assert!(decode_text(b"\xff\xfea\0b").unwrap_err().contains("invalid UTF-16"));
+        assert!(
+            decode_text(b"\xff\xfea\0b")
+                .unwrap_err()
+                .contains("invalid UTF-16")
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Simulated time is an integer, because rounding errors of floats could change the order of events.
+//! Simulated time is an integer, because rounding errors of floats could change the order of
+//! events.
 
 use std::fmt;
 use std::ops::{Add, AddAssign, Mul, Sub};
@@ -80,7 +81,11 @@ impl SimDuration {
             1_000_000..1_000_000_000 => (1_000_000, "ms"),
             _ => (1_000_000_000, "s"),
         };
-        let (whole, rest, digits) = (self.0 / unit_ns, self.0 % unit_ns, unit_ns.ilog10() as usize);
+        let (whole, rest, digits) = (
+            self.0 / unit_ns,
+            self.0 % unit_ns,
+            unit_ns.ilog10() as usize,
+        );
         match format!("{rest:0digits$}")[..decimals.min(digits)].trim_end_matches('0') {
             "" => format!("{whole}{unit}"),
             fraction => format!("{whole}.{fraction}{unit}"),
@@ -131,7 +136,12 @@ impl fmt::Display for SimDuration {
 impl fmt::Display for SimTime {
     /// Always prints nine decimals, as in `12.345678901s`, to align the times in traces.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{:09}s", self.0 / 1_000_000_000, self.0 % 1_000_000_000)
+        write!(
+            f,
+            "{}.{:09}s",
+            self.0 / 1_000_000_000,
+            self.0 % 1_000_000_000
+        )
     }
 }
 

@@ -20,8 +20,8 @@ pub(super) struct Automaton {
     classes: Vec<OperationEffect>,
     /// Operations form one class if they have the same required state and the same new state.
     assignments: HashTable<[StateId; 2], EffectId>,
-    /// Maps the function, the input and the output of an operation to its class. The `bool` is true if the
-    /// output is known.
+    /// Maps the function, the input and the output of an operation to its class. The `bool` is true
+    /// if the output is known.
     computed: HashTable<(Function, Value, Value, bool), EffectId>,
     /// Maps a state and a class of operations to the next state.
     steps: HashTable<u64, StateId>,
@@ -29,11 +29,14 @@ pub(super) struct Automaton {
 
 #[derive(Clone, Debug)]
 enum OperationEffect {
-    /// `guard` is the state that the operation requires, or [`NONE`]. `leaves` is the state after the
-    /// operation, or [`NONE`] for a read.
+    /// `guard` is the state that the operation requires, or [`NONE`]. `leaves` is the state after
+    /// the operation, or [`NONE`] for a read.
     Assign { guard: StateId, leaves: StateId },
     /// All operations of the class have the same effect as `operation`.
-    Compute { changes: bool, operation: HistoryOperation },
+    Compute {
+        changes: bool,
+        operation: HistoryOperation,
+    },
 }
 
 pub(super) const EXPECTED_STATES_MAX: usize = 1024;
@@ -52,34 +55,76 @@ impl Automaton {
         model: &dyn ErasedModel,
         known: Option<&mut dyn Iterator<Item = &HistoryOperation>>,
     ) -> Self {
-        let expected = known.as_ref().map_or(0, |known| known.size_hint().0.min(EXPECTED_STATES_MAX));
+        let expected = known
+            .as_ref()
+            .map_or(0, |known| known.size_hint().0.min(EXPECTED_STATES_MAX));
         let mut states = model.create_state_store(known);
         let mut numbering = IdAllocator::new(EXPECTED_STATES_MAX);
         states.add_initial_state(true, &mut numbering);
-        let (classes, assignments) = (Vec::with_capacity(expected), HashTable::with_capacity(expected));
-        let (computed, steps) = (HashTable::with_capacity(expected), HashTable::with_capacity(2 * expected));
-        Automaton { states, numbering, classes, assignments, computed, steps }
+        let (classes, assignments) = (
+            Vec::with_capacity(expected),
+            HashTable::with_capacity(expected),
+        );
+        let (computed, steps) = (
+            HashTable::with_capacity(expected),
+            HashTable::with_capacity(2 * expected),
+        );
+        Automaton {
+            states,
+            numbering,
+            classes,
+            assignments,
+            computed,
+            steps,
+        }
     }
 
     /// `seen` is false if the client does not know the result of the operation.
-    pub(super) fn effect_of_operation(&mut self, operation: &HistoryOperation, seen: bool) -> EffectId {
-        let outcome = if seen { Completion::Ok } else { Completion::Info };
+    pub(super) fn effect_of_operation(
+        &mut self,
+        operation: &HistoryOperation,
+        seen: bool,
+    ) -> EffectId {
+        let outcome = if seen {
+            Completion::Ok
+        } else {
+            Completion::Info
+        };
         if operation.outcome != outcome || !(seen || operation.output.is_nil()) {
-            let output = if seen { operation.output.clone() } else { Value::Nil };
-            return self
-                .effect_of_operation(&HistoryOperation { output, outcome, ..operation.clone() }, seen);
+            let output = if seen {
+                operation.output.clone()
+            } else {
+                Value::Nil
+            };
+            return self.effect_of_operation(
+                &HistoryOperation {
+                    output,
+                    outcome,
+                    ..operation.clone()
+                },
+                seen,
+            );
         }
         let changes = match self.states.effect(operation, &mut self.numbering) {
             Ok(Effect::Assign { guard, leaves }) => {
-                return self.effect_of_assignment([guard, leaves].map(|state| state.unwrap_or(NONE)));
+                return self
+                    .effect_of_assignment([guard, leaves].map(|state| state.unwrap_or(NONE)));
             }
             Ok(Effect::Compute) => true,
             Ok(Effect::Inspect) => false,
             Err(error) => unreachable!("`CheckInput` accepted this operation: {error}"),
         };
-        let key = (operation.f.clone(), operation.input.clone(), operation.output.clone(), seen);
+        let key = (
+            operation.f.clone(),
+            operation.input.clone(),
+            operation.output.clone(),
+            seen,
+        );
         *self.computed.get_or_insert_with(key, || {
-            self.classes.push(OperationEffect::Compute { changes, operation: operation.clone() });
+            self.classes.push(OperationEffect::Compute {
+                changes,
+                operation: operation.clone(),
+            });
             self.classes.len() as EffectId - 1
         })
     }
@@ -94,7 +139,9 @@ impl Automaton {
     pub(super) fn effect_of_pending_operation(&mut self, class: EffectId) -> EffectId {
         let is_read = self.is_read_only_operation(class);
         match &self.classes[class as usize] {
-            OperationEffect::Compute { operation, .. } => self.effect_of_operation(&operation.clone(), false),
+            OperationEffect::Compute { operation, .. } => {
+                self.effect_of_operation(&operation.clone(), false)
+            }
             // A read with an unknown result is legal in every state.
             OperationEffect::Assign { .. } if is_read => self.effect_of_assignment([NONE; 2]),
             OperationEffect::Assign { .. } => class,
@@ -104,7 +151,9 @@ impl Automaton {
     /// Returns [`NONE`] if the operation is illegal in `state`.
     pub(super) fn step(&mut self, state: StateId, class: EffectId) -> StateId {
         let operation = match &self.classes[class as usize] {
-            OperationEffect::Assign { guard, .. } if *guard != NONE && *guard != state => return NONE,
+            OperationEffect::Assign { guard, .. } if *guard != NONE && *guard != state => {
+                return NONE;
+            }
             OperationEffect::Assign { leaves: NONE, .. } => return state,
             OperationEffect::Assign { leaves, .. } => return *leaves,
             OperationEffect::Compute { operation, .. } => operation,
@@ -113,7 +162,9 @@ impl Automaton {
         if let Some(&after) = self.steps.get(&key) {
             return after;
         }
-        let after = self.states.next_state(state, operation, &mut self.numbering);
+        let after = self
+            .states
+            .next_state(state, operation, &mut self.numbering);
         self.steps.insert(key, after);
         after
     }
@@ -155,7 +206,9 @@ impl Automaton {
         kept.sort_unstable();
         kept.dedup();
         let renumber = |state: &mut StateId| {
-            *state = kept.binary_search(state).map_or(NONE, |number| number as StateId);
+            *state = kept
+                .binary_search(state)
+                .map_or(NONE, |number| number as StateId);
         };
         states.iter_mut().for_each(renumber);
         self.assignments.clear();
@@ -163,7 +216,8 @@ impl Automaton {
             if let OperationEffect::Assign { guard, leaves } = class {
                 renumber(guard);
                 renumber(leaves);
-                self.assignments.insert([*guard, *leaves], number as EffectId);
+                self.assignments
+                    .insert([*guard, *leaves], number as EffectId);
             }
         }
         (self.numbering, self.steps) = (IdAllocator::new(EXPECTED_STATES_MAX), HashTable::new());
@@ -177,7 +231,8 @@ impl Automaton {
     }
 }
 
-/// Assigns consecutive IDs to states. The array `small` contains the IDs of states that are small integers.
+/// Assigns consecutive IDs to states. The array `small` contains the IDs of states that are small
+/// integers.
 #[derive(Clone, Debug)]
 pub(super) struct IdAllocator {
     small: Vec<StateId>,
@@ -187,7 +242,11 @@ pub(super) struct IdAllocator {
 
 impl IdAllocator {
     pub(super) fn new(expected: usize) -> Self {
-        IdAllocator { small: Vec::new(), small_end: 4 * expected + 256, count: 0 }
+        IdAllocator {
+            small: Vec::new(),
+            small_end: 4 * expected + 256,
+            count: 0,
+        }
     }
 
     /// Returns the ID of `state`, and true if the state is new.
@@ -200,7 +259,9 @@ impl IdAllocator {
     ) -> (StateId, bool) {
         match integer.and_then(|integer| self.assign_id_to_integer_state(integer)) {
             Some(number) => number,
-            None => assign_id_to_new_state(others.get_or_insert_with(state, || NONE), &mut self.count),
+            None => {
+                assign_id_to_new_state(others.get_or_insert_with(state, || NONE), &mut self.count)
+            }
         }
     }
 
@@ -211,9 +272,13 @@ impl IdAllocator {
             return None;
         }
         if place >= self.small.len() {
-            self.small.resize((2 * place + 16).min(self.small_end), NONE);
+            self.small
+                .resize((2 * place + 16).min(self.small_end), NONE);
         }
-        Some(assign_id_to_new_state(&mut self.small[place], &mut self.count))
+        Some(assign_id_to_new_state(
+            &mut self.small[place],
+            &mut self.count,
+        ))
     }
 }
 
@@ -245,6 +310,15 @@ mod tests {
         assert_eq!(of(295), (3, false));
         assert_eq!(numbering.count, 5);
         let small = [8, 7, 8, 296, -1].map(|integer| numbering.assign_id_to_integer_state(integer));
-        assert_eq!(small, [Some((5, true)), Some((0, false)), Some((5, false)), None, None]);
+        assert_eq!(
+            small,
+            [
+                Some((5, true)),
+                Some((0, false)),
+                Some((5, false)),
+                None,
+                None
+            ]
+        );
     }
 }

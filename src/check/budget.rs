@@ -1,4 +1,5 @@
-//! Limits the steps and bytes of a check. A time limit would make the verdict depend on the machine.
+//! Limits the steps and bytes of a check. A time limit would make the verdict depend on the
+//! machine.
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Budget {
@@ -28,7 +29,11 @@ impl Budget {
     }
 
     /// Runs `act` with at most `limit` steps. Subtracts the used steps from `limit`.
-    pub(super) fn run_with_step_limit<T>(&mut self, limit: &mut u64, act: impl FnOnce(&mut Self) -> T) -> T {
+    pub(super) fn run_with_step_limit<T>(
+        &mut self,
+        limit: &mut u64,
+        act: impl FnOnce(&mut Self) -> T,
+    ) -> T {
         let kept = self.steps.saturating_sub(*limit);
         self.steps -= kept;
         let before = self.steps;
@@ -42,9 +47,12 @@ impl Budget {
         self.adjust_memory_reservation(&mut 0, bytes)
     }
 
-    /// Changes a memory reservation to `used` bytes. Returns false if the budget has too few bytes left.
+    /// Changes a memory reservation to `used` bytes. Returns false if the budget has too few bytes
+    /// left.
     pub(super) fn adjust_memory_reservation(&mut self, reserved: &mut u64, used: u64) -> bool {
-        let Some(rest) = self.bytes.saturating_add(*reserved).checked_sub(used) else { return false };
+        let Some(rest) = self.bytes.saturating_add(*reserved).checked_sub(used) else {
+            return false;
+        };
         (self.bytes, *reserved) = (rest, used);
         true
     }

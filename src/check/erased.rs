@@ -32,7 +32,8 @@ impl fmt::Debug for dyn ErasedModel {
     }
 }
 
-/// Assigns IDs to the states of a model. The caller must pass the same [`IdAllocator`] to every method.
+/// Assigns IDs to the states of a model. The caller must pass the same [`IdAllocator`] to every
+/// method.
 pub(super) trait StateStore: Send {
     /// [`StateStore::next_state`] is available only if `stores_states` is true.
     fn add_initial_state(&mut self, stores_states: bool, ids: &mut IdAllocator);
@@ -42,7 +43,12 @@ pub(super) trait StateStore: Send {
         operation: &HistoryOperation,
         ids: &mut IdAllocator,
     ) -> Result<Effect<StateId>, String>;
-    fn next_state(&mut self, state: StateId, operation: &HistoryOperation, ids: &mut IdAllocator) -> StateId;
+    fn next_state(
+        &mut self,
+        state: StateId,
+        operation: &HistoryOperation,
+        ids: &mut IdAllocator,
+    ) -> StateId;
 
     /// Estimates the memory of the store, including the memory for [`NEW_STATES_MAX`] more states.
     fn memory_bytes(&self) -> usize;
@@ -76,10 +82,15 @@ impl<M: Model> ErasedModel for M {
         if origin == NONE {
             return self.initial().to_string();
         }
-        let Ok(Effect::Assign { guard, leaves }) = self.effect(&operations[origin as usize / 2]) else {
+        let Ok(Effect::Assign { guard, leaves }) = self.effect(&operations[origin as usize / 2])
+        else {
             unreachable!("only assignments have numbered states")
         };
-        let state = if origin.is_multiple_of(2) { guard } else { leaves };
+        let state = if origin.is_multiple_of(2) {
+            guard
+        } else {
+            leaves
+        };
         state.map_or(String::new(), |state| state.to_string())
     }
 
@@ -87,9 +98,16 @@ impl<M: Model> ErasedModel for M {
         &self,
         known: Option<&mut dyn Iterator<Item = &HistoryOperation>>,
     ) -> Box<dyn StateStore> {
-        let count = known.as_ref().map_or(0, |operations| operations.size_hint().0.min(EXPECTED_STATES_MAX));
+        let count = known.as_ref().map_or(0, |operations| {
+            operations.size_hint().0.min(EXPECTED_STATES_MAX)
+        });
         let model = known.map_or_else(|| self.clone(), |known| self.simplify_for_history(known));
-        Box::new(ModelStateStore { model, stored: None, bytes: 0, numbers: HashTable::with_capacity(count) })
+        Box::new(ModelStateStore {
+            model,
+            stored: None,
+            bytes: 0,
+            numbers: HashTable::with_capacity(count),
+        })
     }
 }
 
@@ -127,11 +145,21 @@ impl<M: Model> StateStore for ModelStateStore<M> {
         operation: &HistoryOperation,
         ids: &mut IdAllocator,
     ) -> Result<Effect<StateId>, String> {
-        Ok(self.model.effect(operation)?.map_states(|state| self.assign_state_id(state, ids)))
+        Ok(self
+            .model
+            .effect(operation)?
+            .map_states(|state| self.assign_state_id(state, ids)))
     }
 
-    fn next_state(&mut self, state: StateId, operation: &HistoryOperation, ids: &mut IdAllocator) -> StateId {
-        let Some(stored) = &self.stored else { unreachable!("a step needs a stored state") };
+    fn next_state(
+        &mut self,
+        state: StateId,
+        operation: &HistoryOperation,
+        ids: &mut IdAllocator,
+    ) -> StateId {
+        let Some(stored) = &self.stored else {
+            unreachable!("a step needs a stored state")
+        };
         let after = self.model.step(&stored[state as usize], operation);
         after.map_or(NONE, |after| self.assign_state_id(after, ids))
     }
@@ -139,7 +167,11 @@ impl<M: Model> StateStore for ModelStateStore<M> {
     fn memory_bytes(&self) -> usize {
         // `bytes` already includes the states, which are the keys of the table `numbers`.
         let keys = self.numbers.len() * size_of::<M::State>();
-        self.bytes + self.numbers.estimate_peak_bytes(NEW_STATES_MAX).saturating_sub(keys)
+        self.bytes
+            + self
+                .numbers
+                .estimate_peak_bytes(NEW_STATES_MAX)
+                .saturating_sub(keys)
     }
 
     fn retain_states(&mut self, states: &[StateId], ids: &mut IdAllocator) {

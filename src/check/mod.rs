@@ -5,7 +5,8 @@
 //! * [`check`] and [`judge`] find the first impossible operation.
 //! * [`find_history_verdict`] finds only the verdict.
 //! * [`Model`] defines how operations change an object. [`ModelName`] lists the available models.
-//! * [`Level`] lists the consistency levels, and [`Measure`] lists measurements such as stale reads.
+//! * [`Level`] lists the consistency levels, and [`Measure`] lists measurements such as stale
+//!   reads.
 //! * [`Online`] checks a history during the run.
 
 mod automaton;
@@ -28,24 +29,28 @@ mod witness;
 pub use budget::Budget;
 pub use levels::{
     ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, LevelViolation,
-    LinearizableWritesCheck, Measure, Outage, ProvenLosses, Quantiles, SequentialConsistencyCheck, StaleRead,
-    Staleness, StalenessBounds, WeakLevelChecker,
+    LinearizableWritesCheck, Measure, Outage, ProvenLosses, Quantiles, SequentialConsistencyCheck,
+    StaleRead, Staleness, StalenessBounds, WeakLevelChecker,
 };
 pub use models::{
-    ConsensusObject, Counter, DataType, Effect, ElementList, FencedLock, FencedLockState, FifoQueue, Kv,
-    KvState, Model, ModelName, MultiRegister, Mutex, MutexState, NamedModel, NilReads, Register,
-    RegisterValues, SelectedModel, Set, Specification, Stack, UnorderedQueue, UnorderedQueueState,
+    ConsensusObject, Counter, DataType, Effect, ElementList, FencedLock, FencedLockState,
+    FifoQueue, Kv, KvState, Model, ModelName, MultiRegister, Mutex, MutexState, NamedModel,
+    NilReads, Register, RegisterValues, SelectedModel, Set, Specification, Stack, UnorderedQueue,
+    UnorderedQueueState,
 };
 pub use online::Online;
 pub use partition::{CheckInput, HistoryPartition};
-pub use partition_check::{ImpossibleOperation, PerObjectCheck, PerObjectResult, Progress, Verbosity};
+pub use partition_check::{
+    ImpossibleOperation, PerObjectCheck, PerObjectResult, Progress, Verbosity,
+};
 pub use report::{Report, ReportedOperation, Verdict, ViolationExplanation};
 
 #[allow(deprecated)]
 pub use crate::deprecated::{Case, Promise, Violation, decide};
 use crate::history::{History, HistoryError};
 
-/// Checks whether `history` is linearizable for `model`. The verdict is unknown if no operation succeeded.
+/// Checks whether `history` is linearizable for `model`. The verdict is unknown if no operation
+/// succeeded.
 ///
 /// ```
 /// use atropos::check::{Budget, Register, Verdict, check};
@@ -62,7 +67,11 @@ use crate::history::{History, HistoryError};
 /// assert_eq!(report.first_impossible.unwrap().index, 3);
 /// # Ok::<(), atropos::history::HistoryError>(())
 /// ```
-pub fn check<M: Model>(history: &History, model: &M, budget: &mut Budget) -> Result<Report, HistoryError> {
+pub fn check<M: Model>(
+    history: &History,
+    model: &M,
+    budget: &mut Budget,
+) -> Result<Report, HistoryError> {
     let case = CheckInput::new(history, model)?;
     Ok(case.require_evidence(judge(&case, budget)))
 }
@@ -73,7 +82,10 @@ pub fn judge(case: &CheckInput, budget: &mut Budget) -> Report {
     let check = |place| {
         let check = PerObjectCheck::new(case, place).with_event_limit(horizon);
         let result = run_check_within_budget(check, budget);
-        horizon = horizon.into_iter().chain(case.find_violation_event(&result)).min();
+        horizon = horizon
+            .into_iter()
+            .chain(case.find_violation_event(&result))
+            .min();
         result
     };
     case.merge_object_results((0..case.partitions.len()).map(check).collect())

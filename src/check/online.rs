@@ -1,12 +1,14 @@
 //! Checks linearizability during a run, so that the run can stop at the first violation.
 //!
-//! The algorithm is just-in-time linearization (Lowe, *Testing for Linearizability*, 2017). A *search
-//! configuration* consists of a state and the linearized operations. The check keeps every search
-//! configuration that is consistent with the events so far. When an operation returns, the check linearizes
-//! the operation in each search configuration. Other open operations may take effect before the returning
-//! operation. If no search configuration remains, the check reports a violation.
+//! The algorithm is just-in-time linearization (Lowe, *Testing for Linearizability*, 2017). A
+//! *search configuration* consists of a state and the linearized operations. The check keeps every
+//! search configuration that is consistent with the events so far. When an operation returns, the
+//! check linearizes the operation in each search configuration. Other open operations may take
+//! effect before the returning operation. If no search configuration remains, the check reports a
+//! violation.
 //!
-//! The effect of an operation is unknown until the operation returns, so the check lags behind the run.
+//! The effect of an operation is unknown until the operation returns, so the check lags behind the
+//! run.
 
 #[cfg(test)]
 mod tests;
@@ -43,7 +45,8 @@ struct ObjectChecker {
     configurations: SearchConfigurations,
     /// Unchecked events: `(call, None)` for a call, and `(call, Some(return))` for a return.
     waiting: VecDeque<(usize, Option<usize>)>,
-    /// Maps the call of each unfinished operation to the operation and its index in [`SearchConfigurations::open`].
+    /// Maps the call of each unfinished operation to the operation and its index in
+    /// [`SearchConfigurations::open`].
     operations: HashTable<usize, (HistoryOperation, Option<usize>)>,
     is_violated: bool,
 }
@@ -53,15 +56,30 @@ impl Online {
         Online::create_online_checker(Arc::new(model.clone()), CONFIGURATIONS_MAX)
     }
 
-    /// If an object has more than `configurations_max` search configurations, the verdict is unknown.
-    pub(super) fn create_online_checker(model: Arc<dyn ErasedModel>, configurations_max: usize) -> Self {
+    /// If an object has more than `configurations_max` search configurations, the verdict is
+    /// unknown.
+    pub(super) fn create_online_checker(
+        model: Arc<dyn ErasedModel>,
+        configurations_max: usize,
+    ) -> Self {
         let (open, places, objects) = (HashTable::new(), HashTable::new(), Vec::new());
         let (found, is_over, gave_up) = (None, false, false);
-        Online { model, events: 0, open, places, objects, configurations_max, found, is_over, gave_up }
+        Online {
+            model,
+            events: 0,
+            open,
+            places,
+            objects,
+            configurations_max,
+            found,
+            is_over,
+            gave_up,
+        }
     }
 
-    /// Reports the first impossible operation only when the check of all earlier responses is complete.
-    /// The limited search of [`check`](super::check) may report a later impossible operation than `push`.
+    /// Reports the first impossible operation only when the check of all earlier responses is
+    /// complete. The limited search of [`check`](super::check) may report a later impossible
+    /// operation than `push`.
     ///
     /// # Errors
     /// [`HistoryError::line`] is the number of the event, counted from 1.
@@ -75,13 +93,21 @@ impl Online {
             Kind::Invoke => self.add_operation_call(event, index),
             _ => self.complete_open_operation(event, index),
         };
-        let place = place.map_err(|message| HistoryError { line: index + 1, column: None, message })?;
+        let place = place.map_err(|message| HistoryError {
+            line: index + 1,
+            column: None,
+            message,
+        })?;
         self.check_events_with_known_outcome(place);
-        self.is_over = self.found.as_ref().is_some_and(|first| self.has_checked_events_before(first.index));
+        self.is_over = self
+            .found
+            .as_ref()
+            .is_some_and(|first| self.has_checked_events_before(first.index));
         Ok(self.found.clone().filter(|_| self.is_over))
     }
 
-    /// Treats open operations as crashed. Returns `None` if [`Online::push`] already returned the violation.
+    /// Treats open operations as crashed. Returns `None` if [`Online::push`] already returned the
+    /// violation.
     pub fn finish(&mut self) -> Option<ReportedOperation> {
         if std::mem::replace(&mut self.is_over, true) {
             return None;
@@ -103,27 +129,46 @@ impl Online {
 
     fn add_operation_call(&mut self, event: &Event, index: usize) -> Result<usize, String> {
         let operation = HistoryOperation::from_invocation(event, index);
-        let (key, next) = (self.model.key_of_operation(&operation).cloned(), self.objects.len());
+        let (key, next) = (
+            self.model.key_of_operation(&operation).cloned(),
+            self.objects.len(),
+        );
         let place = *self.places.get_or_insert_with(key, || next);
         if place == next {
             let configurations = SearchConfigurations::new(&*self.model, self.configurations_max);
             let (waiting, operations) = (VecDeque::new(), HashTable::new());
-            self.objects.push(ObjectChecker { configurations, waiting, operations, is_violated: false });
+            self.objects.push(ObjectChecker {
+                configurations,
+                waiting,
+                operations,
+                is_violated: false,
+            });
         }
         let object = &mut self.objects[place];
         object.waiting.push_back((index, None));
         object.operations.insert(index, (operation, None));
         if self.open.insert(event.process, (place, index)).is_some() {
-            return Err(format!("process {} invokes an operation while another one is open", event.process));
+            return Err(format!(
+                "process {} invokes an operation while another one is open",
+                event.process
+            ));
         }
         Ok(place)
     }
 
     fn complete_open_operation(&mut self, event: &Event, index: usize) -> Result<usize, String> {
-        let error = || format!("process {} completes an operation that it has not invoked", event.process);
+        let error = || {
+            format!(
+                "process {} completes an operation that it has not invoked",
+                event.process
+            )
+        };
         let (place, call) = self.open.remove(&event.process).ok_or_else(error)?;
         let object = &mut self.objects[place];
-        let (operation, _) = object.operations.get_mut(&call).expect("a call waits for its operation");
+        let (operation, _) = object
+            .operations
+            .get_mut(&call)
+            .expect("a call waits for its operation");
         operation.set_completion(event, index)?;
         self.model.classify_effect(operation)?;
         if event.kind == Kind::Ok {
@@ -132,7 +177,8 @@ impl Online {
         Ok(place)
     }
 
-    /// Stops at the first call without a response, because the effect of the operation is still unknown.
+    /// Stops at the first call without a response, because the effect of the operation is still
+    /// unknown.
     fn check_events_with_known_outcome(&mut self, place: usize) {
         let object = &mut self.objects[place];
         while !object.is_violated
@@ -145,13 +191,21 @@ impl Online {
                 return;
             };
             object.is_violated = impossible.is_some();
-            self.found = self.found.take().into_iter().chain(impossible).min_by_key(|o| o.index);
+            self.found = self
+                .found
+                .take()
+                .into_iter()
+                .chain(impossible)
+                .min_by_key(|o| o.index);
         }
     }
 
     fn has_checked_events_before(&self, index: usize) -> bool {
-        let returned = |object: &ObjectChecker| object.waiting.iter().find_map(|&(_, returned)| returned);
-        self.objects.iter().all(|object| object.is_violated || returned(object).is_none_or(|at| at >= index))
+        let returned =
+            |object: &ObjectChecker| object.waiting.iter().find_map(|&(_, returned)| returned);
+        self.objects
+            .iter()
+            .all(|object| object.is_violated || returned(object).is_none_or(|at| at >= index))
     }
 }
 
@@ -161,8 +215,13 @@ impl ObjectChecker {
         let (call, returned) = self.waiting.pop_front()?;
         let (operation, slot) = self.operations.get_mut(&call)?;
         if returned.is_some() {
-            if !slot.map_or(Some(true), |slot| self.configurations.handle_return_event(slot))? {
-                return Some(ReportedOperation::create_reported_operation(operation, SourceMap::EMPTY));
+            if !slot.map_or(Some(true), |slot| {
+                self.configurations.handle_return_event(slot)
+            })? {
+                return Some(ReportedOperation::create_reported_operation(
+                    operation,
+                    SourceMap::EMPTY,
+                ));
             }
         } else if model.classify_effect(operation) != Ok(Effect::NOTHING) {
             match operation.outcome {
@@ -194,8 +253,8 @@ struct CrashedOperations {
     count: u32,
 }
 
-/// The check linearizes a read as soon as the read is legal. The check linearizes a crashed operation only if
-/// another operation may require the new state.
+/// The check linearizes a read as soon as the read is legal. The check linearizes a crashed
+/// operation only if another operation may require the new state.
 struct SearchConfigurations {
     automaton: Automaton,
     configurations: Vec<SearchConfiguration>,
@@ -209,16 +268,32 @@ struct SearchConfigurations {
 impl SearchConfigurations {
     fn new(model: &dyn ErasedModel, count_max: usize) -> Self {
         let (automaton, cache) = (Automaton::new(model, None), SearchCache::new());
-        let start = SearchConfiguration { state: 0, linearized: 0, crashed: SearchCache::NO_PENDING };
+        let start = SearchConfiguration {
+            state: 0,
+            linearized: 0,
+            crashed: SearchCache::NO_PENDING,
+        };
         let (configurations, bytes_max) = (vec![start], STATES_BYTES_MIN);
         let (open, crashed) = (Vec::new(), Vec::new());
-        SearchConfigurations { automaton, configurations, cache, open, crashed, count_max, bytes_max }
+        SearchConfigurations {
+            automaton,
+            configurations,
+            cache,
+            open,
+            crashed,
+            count_max,
+            bytes_max,
+        }
     }
 
     /// Returns the index of the operation in `open`, or `None` if too many operations are open.
     fn add_open_operation(&mut self, operation: &HistoryOperation) -> Option<usize> {
         let class = self.automaton.effect_of_operation(operation, true);
-        let slot = self.open.iter().position(Option::is_none).unwrap_or(self.open.len());
+        let slot = self
+            .open
+            .iter()
+            .position(Option::is_none)
+            .unwrap_or(self.open.len());
         if slot == OPEN_OPERATIONS_MAX {
             return None;
         }
@@ -233,38 +308,69 @@ impl SearchConfigurations {
 
     fn add_crashed_operation(&mut self, operation: &HistoryOperation) {
         let class = self.automaton.effect_of_operation(operation, false);
-        match self.crashed.iter_mut().find(|crashed| crashed.class == class) {
+        match self
+            .crashed
+            .iter_mut()
+            .find(|crashed| crashed.class == class)
+        {
             _ if self.automaton.is_read_only_operation(class) => {}
             Some(crashed) => crashed.count += 1,
-            None => self.crashed.push(CrashedOperations { class, operation: operation.clone(), count: 1 }),
+            None => self.crashed.push(CrashedOperations {
+                class,
+                operation: operation.clone(),
+                count: 1,
+            }),
         }
     }
 
-    /// Returns false if the operation is impossible, and `None` if there are too many search configurations.
+    /// Returns false if the operation is impossible, and `None` if there are too many search
+    /// configurations.
     fn handle_return_event(&mut self, slot: usize) -> Option<bool> {
         let (bit, useful) = (1 << slot, self.find_crashed_operations_to_try());
         let mut new = std::mem::take(&mut self.configurations);
-        let crashed = new.iter_mut().map(|configuration| &mut configuration.crashed);
+        let crashed = new
+            .iter_mut()
+            .map(|configuration| &mut configuration.crashed);
         self.cache.clear(crashed, &mut Budget::UNLIMITED.clone());
-        // `before` contains the search configurations in which the returning operation is not linearized yet.
+        // `before` contains the search configurations in which the returning operation is not
+        // linearized yet.
         let (mut before, mut next) = (Vec::new(), 0);
         loop {
             for mut configuration in new {
                 let is_after = configuration.linearized & bit != 0;
                 configuration.linearized &= !bit;
-                let SearchConfiguration { state, linearized, crashed } = configuration;
+                let SearchConfiguration {
+                    state,
+                    linearized,
+                    crashed,
+                } = configuration;
                 let slots = (0..self.open.len() as u32).filter(|slot| linearized >> slot & 1 == 1);
                 let enabled = self.cache.assign_operation_set_id(slots, self.open.len());
-                let entry = CacheEntry { first: is_after.into(), state, enabled, pending: crashed };
-                if self.cache.mark_as_visited(entry, &mut Budget::UNLIMITED.clone()) == Some(true) {
-                    let side = if is_after { &mut self.configurations } else { &mut before };
+                let entry = CacheEntry {
+                    first: is_after.into(),
+                    state,
+                    enabled,
+                    pending: crashed,
+                };
+                if self
+                    .cache
+                    .mark_as_visited(entry, &mut Budget::UNLIMITED.clone())
+                    == Some(true)
+                {
+                    let side = if is_after {
+                        &mut self.configurations
+                    } else {
+                        &mut before
+                    };
                     side.push(configuration);
                 }
             }
             if before.len() + self.configurations.len() > self.count_max {
                 return None;
             }
-            let Some(&configuration) = before.get(next) else { break };
+            let Some(&configuration) = before.get(next) else {
+                break;
+            };
             next += 1;
             new = self.find_successors(configuration, &useful);
         }
@@ -280,15 +386,28 @@ impl SearchConfigurations {
         let open = self.open.iter().flatten().map(|(class, _)| *class);
         let classes = open.chain(self.crashed.iter().map(|crashed| crashed.class));
         let is_useful = |(_, crashed): &(u32, &CrashedOperations)| {
-            classes.clone().any(|later| self.automaton.can_produce_required_state(crashed.class, later))
+            classes.clone().any(|later| {
+                self.automaton
+                    .can_produce_required_state(crashed.class, later)
+            })
         };
-        (0..).zip(&self.crashed).filter(is_useful).map(|(index, _)| index).collect()
+        (0..)
+            .zip(&self.crashed)
+            .filter(is_useful)
+            .map(|(index, _)| index)
+            .collect()
     }
 
-    fn find_successors(&mut self, from: SearchConfiguration, useful: &[u32]) -> Vec<SearchConfiguration> {
+    fn find_successors(
+        &mut self,
+        from: SearchConfiguration,
+        useful: &[u32],
+    ) -> Vec<SearchConfiguration> {
         let mut successors = Vec::new();
         for slot in 0..self.open.len() {
-            let Some((class, _)) = self.open[slot] else { continue };
+            let Some((class, _)) = self.open[slot] else {
+                continue;
+            };
             if from.linearized & 1 << slot == 0
                 && let Some(mut next) = self.linearize(from, class)
             {
@@ -310,7 +429,11 @@ impl SearchConfigurations {
     }
 
     /// Linearizes an operation, and all open reads that are legal in the new state.
-    fn linearize(&mut self, from: SearchConfiguration, class: EffectId) -> Option<SearchConfiguration> {
+    fn linearize(
+        &mut self,
+        from: SearchConfiguration,
+        class: EffectId,
+    ) -> Option<SearchConfiguration> {
         let state = Some(self.automaton.step(from.state, class)).filter(|&state| state != NONE)?;
         let mut next = SearchConfiguration { state, ..from };
         for (slot, open) in self.open.iter().enumerate() {
@@ -323,12 +446,17 @@ impl SearchConfigurations {
     fn discard_unused_states(&mut self) {
         let mut states: Vec<StateId> = self.configurations.iter().map(|c| c.state).collect();
         self.automaton.keep_only_given_states(&mut states);
-        self.configurations.iter_mut().zip(states).for_each(|(configuration, new)| configuration.state = new);
+        self.configurations
+            .iter_mut()
+            .zip(states)
+            .for_each(|(configuration, new)| configuration.state = new);
         for (class, operation) in self.open.iter_mut().flatten() {
             *class = self.automaton.effect_of_operation(operation, true);
         }
         for crashed in &mut self.crashed {
-            crashed.class = self.automaton.effect_of_operation(&crashed.operation, false);
+            crashed.class = self
+                .automaton
+                .effect_of_operation(&crashed.operation, false);
         }
         self.bytes_max = STATES_BYTES_MIN.max(2 * self.automaton.memory_bytes());
     }

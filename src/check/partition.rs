@@ -1,7 +1,8 @@
 //! Splits a history into one [`HistoryPartition`] for each object.
 //!
-//! Linearizability is local (Herlihy & Wing 1990, theorem 1), so a check of each object is sufficient.
-//! Each [`HistoryPartition`] omits operations that cannot change the verdict, such as failed operations.
+//! Linearizability is local (Herlihy & Wing 1990, theorem 1), so a check of each object is
+//! sufficient. Each [`HistoryPartition`] omits operations that cannot change the verdict, such as
+//! failed operations.
 
 use std::sync::{Arc, OnceLock};
 
@@ -64,7 +65,12 @@ const OPERATIONS_PER_TIME_CHECK: usize = 1 << 16;
 
 impl CheckInput {
     pub fn new<M: Model>(history: &History, model: &M) -> Result<Self, HistoryError> {
-        CheckInput::split_by_object(history, history.operations()?, Arc::new(model.clone()), &|| true)
+        CheckInput::split_by_object(
+            history,
+            history.operations()?,
+            Arc::new(model.clone()),
+            &|| true,
+        )
     }
 
     pub(super) fn split_by_object(
@@ -73,19 +79,27 @@ impl CheckInput {
         model: Arc<dyn ErasedModel>,
         may_continue: &dyn Fn() -> bool,
     ) -> Result<Self, HistoryError> {
-        let error =
-            |operation: &HistoryOperation, message| history.create_error_at(operation.invoked, message);
+        let error = |operation: &HistoryOperation, message| {
+            history.create_error_at(operation.invoked, message)
+        };
         let is_too_long = history.events.len() >= COMPUTED_GUARD as usize / 2;
         if let Some(last) = operations.last().filter(|_| is_too_long) {
-            return Err(error(last, "a history can have at most 2 billion events".into()));
+            return Err(error(
+                last,
+                "a history can have at most 2 billion events".into(),
+            ));
         }
-        let (mut splitter, mut is_interrupted) = (HistorySplitter::new(&*model, operations.len()), false);
+        let (mut splitter, mut is_interrupted) =
+            (HistorySplitter::new(&*model, operations.len()), false);
         for (index, operation) in operations.iter().enumerate() {
-            is_interrupted = index > 0 && index.is_multiple_of(OPERATIONS_PER_TIME_CHECK) && !may_continue();
+            is_interrupted =
+                index > 0 && index.is_multiple_of(OPERATIONS_PER_TIME_CHECK) && !may_continue();
             if is_interrupted {
                 break;
             }
-            splitter.add_operation(index as u32, operation).map_err(|message| error(operation, message))?;
+            splitter
+                .add_operation(index as u32, operation)
+                .map_err(|message| error(operation, message))?;
         }
         let (partitions, counts, has_constraints) = if is_interrupted {
             (Vec::new(), Completion::count_by_outcome(&operations), true)
@@ -93,11 +107,20 @@ impl CheckInput {
             splitter.finish_history_partitions(history.events.len())
         };
         let (origin, refutations) = (history.file_positions().clone(), OnceLock::new());
-        Ok(CheckInput { partitions, counts, has_constraints, operations, model, origin, refutations })
+        Ok(CheckInput {
+            partitions,
+            counts,
+            has_constraints,
+            operations,
+            model,
+            origin,
+            refutations,
+        })
     }
 
     pub(super) fn find_impossible_results(&self) -> &ImpossibleResults {
-        self.refutations.get_or_init(|| ImpossibleResults::new(self))
+        self.refutations
+            .get_or_init(|| ImpossibleResults::new(self))
     }
 
     /// Objects with few operations come first, because their checks take the least time.
@@ -113,19 +136,33 @@ impl CheckInput {
 
     /// `results` has the same order as [`CheckInput::partitions`].
     pub fn merge_object_results(&self, results: Vec<PerObjectResult>) -> Report {
-        assert_eq!(results.len(), self.partitions.len(), "one result for each partition");
+        assert_eq!(
+            results.len(),
+            self.partitions.len(),
+            "one result for each partition"
+        );
         let mut report = self.create_empty_report();
         if self.partitions.is_empty() && !self.operations.is_empty() {
-            let note = Some("the time limit expired before the operations were sorted by key".to_owned());
-            report.add_result_of_key(None, &PerObjectResult { note, ..PerObjectResult::UNDECIDED });
+            let note =
+                Some("the time limit expired before the operations were sorted by key".to_owned());
+            report.add_result_of_key(
+                None,
+                &PerObjectResult {
+                    note,
+                    ..PerObjectResult::UNDECIDED
+                },
+            );
         }
         for (partition, result) in self.partitions.iter().zip(&results) {
             report.add_result_of_key(partition.key.as_ref(), result);
         }
         let results = self.partitions.iter().zip(results);
-        let impossible = results.filter_map(|(partition, result)| Some((partition, result.impossible?)));
+        let impossible =
+            results.filter_map(|(partition, result)| Some((partition, result.impossible?)));
         let returned = |operation: usize| self.operations[operation].returned;
-        if let Some((partition, impossible)) = impossible.min_by_key(|(_, first)| returned(first.operation)) {
+        if let Some((partition, impossible)) =
+            impossible.min_by_key(|(_, first)| returned(first.operation))
+        {
             report.first_impossible = self.create_reported_operation(impossible.operation);
             report.explanation = Some(self.explain_impossible_operation(partition, impossible));
         }
@@ -137,27 +174,51 @@ impl CheckInput {
         partition: &HistoryPartition,
         impossible: ImpossibleOperation,
     ) -> ViolationExplanation {
-        let ImpossibleOperation { operation, possible_before, states, is_first } = impossible;
-        let (reason, cause) = refutation::explain_impossible_result(self, partition, operation).unzip();
-        let cause = cause.flatten().map(|operation| &self.operations[operation as usize]);
+        let ImpossibleOperation {
+            operation,
+            possible_before,
+            states,
+            is_first,
+        } = impossible;
+        let (reason, cause) =
+            refutation::explain_impossible_result(self, partition, operation).unzip();
+        let cause = cause
+            .flatten()
+            .map(|operation| &self.operations[operation as usize]);
         let operation = &self.operations[operation];
-        let earlier = self.operations.partition_point(|other| Some(other.invoked) < operation.returned);
-        let is_on_key =
-            |other: &&HistoryOperation| self.model.key_of_operation(other) == partition.key.as_ref();
+        let earlier = self
+            .operations
+            .partition_point(|other| Some(other.invoked) < operation.returned);
+        let is_on_key = |other: &&HistoryOperation| {
+            self.model.key_of_operation(other) == partition.key.as_ref()
+        };
         let operations = self.operations[..earlier].iter().filter(is_on_key);
         let picture = report::draw_operation_timeline(operations, operation, cause, &self.origin);
-        let states = states.iter().map(|&state| shorten_text(self.format_state(partition, state))).collect();
-        ViolationExplanation { is_first, possible_before, reason, states, picture }
+        let states = states
+            .iter()
+            .map(|&state| shorten_text(self.format_state(partition, state)))
+            .collect();
+        ViolationExplanation {
+            is_first,
+            possible_before,
+            reason,
+            states,
+            picture,
+        }
     }
 
-    /// A history without a successful operation satisfies every model, so it is no evidence of correctness.
+    /// A history without a successful operation satisfies every model, so it is no evidence of
+    /// correctness.
     pub(crate) fn explain_missing_evidence(&self) -> Option<&'static str> {
         (self.counts.ok == 0 && self.counts.total() > 0).then_some("no operation succeeded")
     }
 
     /// Makes a valid verdict unknown if no operation succeeded.
     pub(crate) fn require_evidence(&self, mut report: Report) -> Report {
-        if let Some(why) = self.explain_missing_evidence().filter(|_| report.verdict == Verdict::Valid) {
+        if let Some(why) = self
+            .explain_missing_evidence()
+            .filter(|_| report.verdict == Verdict::Valid)
+        {
             report.verdict = Verdict::Unknown;
             report.note = Some(why.to_owned());
         }
@@ -177,10 +238,16 @@ impl CheckInput {
     }
 
     fn format_state(&self, partition: &HistoryPartition, number: StateId) -> String {
-        let state = self.model.format_state(partition.states[number as usize], &self.operations);
+        let state = self
+            .model
+            .format_state(partition.states[number as usize], &self.operations);
         // If the history file has process names, the report shows the name of the lock owner.
-        let owner = state.strip_prefix("held by process ").and_then(|owner| owner.parse().ok());
-        owner.map_or(state, |owner| format!("held by {}", self.origin.describe_process(owner)))
+        let owner = state
+            .strip_prefix("held by process ")
+            .and_then(|owner| owner.parse().ok());
+        owner.map_or(state, |owner| {
+            format!("held by {}", self.origin.describe_process(owner))
+        })
     }
 }
 
@@ -194,10 +261,12 @@ struct HistorySplitter<'m> {
     has_constraints: bool,
     states: Box<dyn StateStore>,
     numbering: IdAllocator,
-    /// The origin of a state is the first operation that read or wrote it. The origin is `2 * i` for a read
-    /// by operation `i`, and `2 * i + 1` for a write. The initial state has the origin [`NONE`].
+    /// The origin of a state is the first operation that read or wrote it. The origin is `2 * i`
+    /// for a read by operation `i`, and `2 * i + 1` for a write. The initial state has the origin
+    /// [`NONE`].
     origins: Vec<u32>,
-    /// Caches the partition index of recently used keys. [`compute_cache_slot_of_key`] returns the slot of a key.
+    /// Caches the partition index of recently used keys. [`compute_cache_slot_of_key`] returns the
+    /// slot of a key.
     recent: [u32; RECENT_KEYS],
     keys: IdAllocator,
     other_keys: HashTable<Option<Value>, StateId>,
@@ -222,7 +291,8 @@ fn compute_cache_slot_of_key(key: Option<&Value>) -> usize {
 
 impl<'m> HistorySplitter<'m> {
     fn new(model: &'m dyn ErasedModel, expected: usize) -> Self {
-        let (mut numbering, mut states) = (IdAllocator::new(expected), model.create_state_store(None));
+        let (mut numbering, mut states) =
+            (IdAllocator::new(expected), model.create_state_store(None));
         states.add_initial_state(false, &mut numbering);
         HistorySplitter {
             model,
@@ -242,8 +312,11 @@ impl<'m> HistorySplitter<'m> {
     }
 
     fn add_operation(&mut self, index: u32, operation: &HistoryOperation) -> Result<(), String> {
-        let key =
-            if self.is_register { operation.key.as_ref() } else { self.model.key_of_operation(operation) };
+        let key = if self.is_register {
+            operation.key.as_ref()
+        } else {
+            self.model.key_of_operation(operation)
+        };
         let place = self.find_partition_index(key);
         match operation.outcome {
             Completion::Ok => self.counts.ok += 1,
@@ -254,9 +327,20 @@ impl<'m> HistorySplitter<'m> {
             }
         }
         let create_entry = |guard, leaves| {
-            let returned = operation.returned.filter(|_| operation.outcome == Completion::Ok);
-            let (call, ret) = (operation.invoked as u32, returned.map_or(NEVER, |at| at as u32));
-            OperationEntry { call, ret, guard, leaves, source: index }
+            let returned = operation
+                .returned
+                .filter(|_| operation.outcome == Completion::Ok);
+            let (call, ret) = (
+                operation.invoked as u32,
+                returned.map_or(NEVER, |at| at as u32),
+            );
+            OperationEntry {
+                call,
+                ret,
+                guard,
+                leaves,
+                source: index,
+            }
         };
         if self.is_register
             && let Some((integer, is_write)) = parse_register_access(operation)
@@ -265,7 +349,11 @@ impl<'m> HistorySplitter<'m> {
             if is_new {
                 self.origins.push(2 * index + u32::from(is_write));
             }
-            let (guard, leaves) = if is_write { (NONE, state) } else { (state, NONE) };
+            let (guard, leaves) = if is_write {
+                (NONE, state)
+            } else {
+                (state, NONE)
+            };
             self.add_operation_if_relevant(place, create_entry(guard, leaves), !is_write, is_write);
             return Ok(());
         }
@@ -280,7 +368,8 @@ impl<'m> HistorySplitter<'m> {
         match self.states.effect(operation, &mut self.numbering)? {
             Effect::Assign { guard, leaves } => {
                 for state in before..self.numbering.count {
-                    self.origins.push(2 * index + u32::from(Some(state) != guard));
+                    self.origins
+                        .push(2 * index + u32::from(Some(state) != guard));
                 }
                 let guard = guard.unwrap_or(NONE);
                 // A `cas` from a value to the same value is a read.
@@ -298,7 +387,13 @@ impl<'m> HistorySplitter<'m> {
     }
 
     #[inline]
-    fn add_operation_if_relevant(&mut self, place: usize, entry: OperationEntry, reads: bool, writes: bool) {
+    fn add_operation_if_relevant(
+        &mut self,
+        place: usize,
+        entry: OperationEntry,
+        reads: bool,
+        writes: bool,
+    ) {
         let has_constraints = reads && entry.ret != NEVER;
         if has_constraints || writes {
             self.has_constraints |= has_constraints;
@@ -312,7 +407,11 @@ impl<'m> HistorySplitter<'m> {
     fn find_partition_index(&mut self, key: Option<&Value>) -> usize {
         let slot = compute_cache_slot_of_key(key);
         let place = self.recent[slot] as usize;
-        if self.partitions.get(place).is_some_and(|partition| partition.key.as_ref() == key) {
+        if self
+            .partitions
+            .get(place)
+            .is_some_and(|partition| partition.key.as_ref() == key)
+        {
             return place;
         }
         let place = self.find_or_add_history_partition(key.cloned());
@@ -321,23 +420,45 @@ impl<'m> HistorySplitter<'m> {
     }
 
     fn find_or_add_history_partition(&mut self, key: Option<Value>) -> u32 {
-        let integer = if let Some(Value::Int(key)) = key { Some(key) } else { None };
-        let (place, is_new) = self.keys.assign_state_id(&mut self.other_keys, key.clone(), integer);
+        let integer = if let Some(Value::Int(key)) = key {
+            Some(key)
+        } else {
+            None
+        };
+        let (place, is_new) = self
+            .keys
+            .assign_state_id(&mut self.other_keys, key.clone(), integer);
         if is_new {
-            // Many histories have only one key, so the first key reserves memory for all operations.
+            // Many histories have only one key, so the first key reserves memory for all
+            // operations.
             let entries = Vec::with_capacity(if place == 0 { self.expected } else { 0 });
-            self.partitions.push(HistoryPartition { key, entries, ..HistoryPartition::default() });
+            self.partitions.push(HistoryPartition {
+                key,
+                entries,
+                ..HistoryPartition::default()
+            });
         }
         place
     }
 
-    fn finish_history_partitions(self, events: usize) -> (Vec<HistoryPartition>, OutcomeCounts, bool) {
-        let HistorySplitter { mut partitions, counts, has_constraints, origins, ignores_states, .. } = self;
+    fn finish_history_partitions(
+        self,
+        events: usize,
+    ) -> (Vec<HistoryPartition>, OutcomeCounts, bool) {
+        let HistorySplitter {
+            mut partitions,
+            counts,
+            has_constraints,
+            origins,
+            ignores_states,
+            ..
+        } = self;
         if let [only] = &mut partitions[..] {
             (only.states, only.end) = (origins, events as u32);
         } else {
             renumber_event_times(&mut partitions, events);
-            let with_states = |partition: &&mut HistoryPartition| !(ignores_states && partition.computes);
+            let with_states =
+                |partition: &&mut HistoryPartition| !(ignores_states && partition.computes);
             renumber_model_states(partitions.iter_mut().filter(with_states), &origins);
         }
         (partitions, counts, has_constraints)
@@ -348,7 +469,9 @@ impl<'m> HistorySplitter<'m> {
 #[inline]
 fn parse_register_access(operation: &HistoryOperation) -> Option<(i64, bool)> {
     match (&operation.f, &operation.input, &operation.output) {
-        (Function::Read, _, Value::Int(read)) if operation.outcome == Completion::Ok => Some((*read, false)),
+        (Function::Read, _, Value::Int(read)) if operation.outcome == Completion::Ok => {
+            Some((*read, false))
+        }
         (Function::Write, Value::Int(written), _) => Some((*written, true)),
         _ => None,
     }
@@ -358,8 +481,13 @@ fn renumber_event_times(partitions: &mut [HistoryPartition], events: usize) {
     // For each event, `times` first contains the partition, and after the second loop the new time.
     let mut times = vec![NONE; events];
     for (number, partition) in partitions.iter().enumerate() {
-        let events = partition.entries.iter().flat_map(|entry| [entry.call, entry.ret]);
-        events.filter(|&event| event != NEVER).for_each(|event| times[event as usize] = number as u32);
+        let events = partition
+            .entries
+            .iter()
+            .flat_map(|entry| [entry.call, entry.ret]);
+        events
+            .filter(|&event| event != NEVER)
+            .for_each(|event| times[event as usize] = number as u32);
     }
     // In each history partition, the new times start at 0.
     for time in times.iter_mut().filter(|time| **time != NONE) {
@@ -367,19 +495,29 @@ fn renumber_event_times(partitions: &mut [HistoryPartition], events: usize) {
         *time = *end;
         *end += 1;
     }
-    for entry in partitions.iter_mut().flat_map(|partition| &mut partition.entries) {
+    for entry in partitions
+        .iter_mut()
+        .flat_map(|partition| &mut partition.entries)
+    {
         entry.call = times[entry.call as usize];
         entry.ret = times.get(entry.ret as usize).copied().unwrap_or(NEVER);
     }
 }
 
-fn renumber_model_states<'p>(partitions: impl Iterator<Item = &'p mut HistoryPartition>, origins: &[u32]) {
+fn renumber_model_states<'p>(
+    partitions: impl Iterator<Item = &'p mut HistoryPartition>,
+    origins: &[u32],
+) {
     let mut numbers = vec![NONE; origins.len()];
     for partition in partitions {
-        let HistoryPartition { entries, states, .. } = partition;
+        let HistoryPartition {
+            entries, states, ..
+        } = partition;
         let mut renumber = |state: &mut StateId| {
             // `numbers` has no element for [`NONE`] and [`COMPUTED_GUARD`].
-            let Some(number) = numbers.get_mut(*state as usize) else { return };
+            let Some(number) = numbers.get_mut(*state as usize) else {
+                return;
+            };
             if *number == NONE {
                 *number = states.len() as u32;
                 states.push(*state);
@@ -424,11 +562,16 @@ mod tests {
             let left = Cell::new(portions);
             let may_continue = || left.replace(left.get().saturating_sub(1)) > 0;
             let operations = history.operations().unwrap();
-            let case = model.split_history_unless_interrupted(&history, operations, &may_continue).unwrap();
+            let case = model
+                .split_history_unless_interrupted(&history, operations, &may_continue)
+                .unwrap();
             judge(&case, &mut Budget::UNLIMITED.clone())
         };
         let (interrupted, whole) = (report(1), report(2));
-        assert_eq!((interrupted.verdict, whole.verdict), (Verdict::Unknown, Verdict::Valid));
+        assert_eq!(
+            (interrupted.verdict, whole.verdict),
+            (Verdict::Unknown, Verdict::Valid)
+        );
         assert_eq!(interrupted.operations, whole.operations);
         assert_eq!(
             interrupted.note.as_deref(),

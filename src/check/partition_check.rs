@@ -2,7 +2,8 @@
 //!
 //! 1. A near-linear algorithm in `special` decides most histories.
 //! 2. If no near-linear algorithm applies, a search in `linearizability` starts.
-//! 3. If the search takes too many steps, `refutation` looks for a result that no order can explain.
+//! 3. If the search takes too many steps, `refutation` looks for a result that no order can
+//!    explain.
 //! 4. If the history is invalid, a limited search looks for the first impossible operation.
 
 use super::automaton::StateId;
@@ -28,7 +29,8 @@ pub struct PerObjectResult {
     pub note: Option<String>,
 }
 
-/// An operation is impossible if no legal order explains the history up to the return of the operation.
+/// An operation is impossible if no legal order explains the history up to the return of the
+/// operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImpossibleOperation {
     /// An index into `CheckInput::operations`.
@@ -42,8 +44,17 @@ pub struct ImpossibleOperation {
 }
 
 impl ImpossibleOperation {
-    pub(super) fn new(entry: &OperationEntry, possible_before: usize, states: Vec<StateId>) -> Self {
-        ImpossibleOperation { operation: entry.source as usize, possible_before, states, is_first: true }
+    pub(super) fn new(
+        entry: &OperationEntry,
+        possible_before: usize,
+        states: Vec<StateId>,
+    ) -> Self {
+        ImpossibleOperation {
+            operation: entry.source as usize,
+            possible_before,
+            states,
+            is_first: true,
+        }
     }
 }
 
@@ -52,7 +63,12 @@ impl PerObjectResult {
     pub const UNDECIDED: PerObjectResult = PerObjectResult::new(Verdict::Unknown, "none");
 
     pub(super) const fn new(verdict: Verdict, algorithm: &'static str) -> Self {
-        PerObjectResult { verdict, algorithm, impossible: None, note: None }
+        PerObjectResult {
+            verdict,
+            algorithm,
+            impossible: None,
+            note: None,
+        }
     }
 }
 
@@ -63,7 +79,8 @@ pub enum Verbosity {
     Explanation,
 }
 
-/// Checks one object of a [`CheckInput`]. [`PerObjectCheck::check_object`] can continue an interrupted check.
+/// Checks one object of a [`CheckInput`]. [`PerObjectCheck::check_object`] can continue an
+/// interrupted check.
 #[derive(Clone, Debug)]
 pub struct PerObjectCheck<'c> {
     case: &'c CheckInput,
@@ -79,7 +96,8 @@ pub struct PerObjectCheck<'c> {
 /// For `n` operations, the first search may take `TRIAL_STEPS[0] * n + TRIAL_STEPS[1]` steps.
 const TRIAL_STEPS: [u64; 2] = [4, 1 << 10];
 /// For `n` operations on an object, the search for the first impossible operation may take
-/// `LOCATING_STEPS[0] * n` steps. All objects together have a further budget of `LOCATING_STEPS[1]` steps.
+/// `LOCATING_STEPS[0] * n` steps. All objects together have a further budget of `LOCATING_STEPS[1]`
+/// steps.
 const LOCATING_STEPS: [u64; 2] = [16, 1 << 14];
 /// Calls of `Model::step` make the search several times slower, so the step limit is lower.
 const LOCATING_STEPS_COMPUTED: [u64; 2] = [8, 1 << 12];
@@ -91,14 +109,23 @@ impl<'c> PerObjectCheck<'c> {
     /// `place` is an index into [`CheckInput::partitions`].
     pub fn new(case: &'c CheckInput, place: usize) -> Self {
         let (question, steps_left) = (Verbosity::Explanation, u64::MAX);
-        PerObjectCheck { case, place, question, horizon: None, search: None, steps_left, is_locating: false }
+        PerObjectCheck {
+            case,
+            place,
+            question,
+            horizon: None,
+            search: None,
+            steps_left,
+            is_locating: false,
+        }
     }
 
     pub fn with_verbosity(self, question: Verbosity) -> Self {
         PerObjectCheck { question, ..self }
     }
 
-    /// The check covers only the events before the index `horizon`. Without a violation there, the verdict is unknown.
+    /// The check covers only the events before the index `horizon`. Without a violation there, the
+    /// verdict is unknown.
     pub fn with_event_limit(self, horizon: Option<usize>) -> Self {
         PerObjectCheck { horizon, ..self }
     }
@@ -110,8 +137,11 @@ impl<'c> PerObjectCheck<'c> {
             return Progress::Done(result);
         }
         loop {
-            let Some(search) = &mut self.search else { unreachable!("the search has started") };
-            let progress = budget.run_with_step_limit(&mut self.steps_left, |budget| search.run(budget));
+            let Some(search) = &mut self.search else {
+                unreachable!("the search has started")
+            };
+            let progress =
+                budget.run_with_step_limit(&mut self.steps_left, |budget| search.run(budget));
             if self.steps_left > 0 || progress != Progress::Exhausted {
                 return progress;
             }
@@ -137,7 +167,9 @@ impl<'c> PerObjectCheck<'c> {
     }
 
     fn release_memory(&self, budget: &mut Budget) {
-        self.search.iter().for_each(|search| search.release_memory(budget));
+        self.search
+            .iter()
+            .for_each(|search| search.release_memory(budget));
     }
 
     pub fn stop_check_early(self, budget: &mut Budget) -> PerObjectResult {
@@ -146,7 +178,11 @@ impl<'c> PerObjectCheck<'c> {
     }
 
     pub fn create_interim_result(&self, why: &str) -> PerObjectResult {
-        self.search.as_ref().map_or(PerObjectResult::UNDECIDED, |search| search.create_interim_result(why))
+        self.search
+            .as_ref()
+            .map_or(PerObjectResult::UNDECIDED, |search| {
+                search.create_interim_result(why)
+            })
     }
 
     /// Returns the result of a near-linear algorithm, or starts a search.
@@ -158,8 +194,12 @@ impl<'c> PerObjectCheck<'c> {
             Possible if self.horizon.is_some() => return Some(result(Verdict::Unknown)),
             Possible => return Some(result(Verdict::Valid)),
             Impossible(impossible) => {
-                let impossible = Some(impossible).filter(|_| self.question == Verbosity::Explanation);
-                return Some(PerObjectResult { impossible, ..result(Verdict::Invalid) });
+                let impossible =
+                    Some(impossible).filter(|_| self.question == Verbosity::Explanation);
+                return Some(PerObjectResult {
+                    impossible,
+                    ..result(Verdict::Invalid)
+                });
             }
             Between { .. } => true,
             NotApplicable => self.horizon.is_some(),
@@ -172,10 +212,17 @@ impl<'c> PerObjectCheck<'c> {
             self.set_violation_search_budget();
         }
         match found {
-            Between { .. } if self.question == Verbosity::Verdict => return Some(result(Verdict::Invalid)),
-            Between { possible, impossible } if !self.has_fewer_returns(impossible) => {
+            Between { .. } if self.question == Verbosity::Verdict => {
+                return Some(result(Verdict::Invalid));
+            }
+            Between {
+                possible,
+                impossible,
+            } if !self.has_fewer_returns(impossible) => {
                 let search = LinearizationSearch::new(self.case, self.place, self.question, None);
-                self.search = Some(Box::new(search.start_search_for_first_violation(possible, impossible)));
+                self.search = Some(Box::new(
+                    search.start_search_for_first_violation(possible, impossible),
+                ));
             }
             _ => self.start_search(),
         }
@@ -184,8 +231,14 @@ impl<'c> PerObjectCheck<'c> {
 
     fn set_violation_search_budget(&mut self) {
         let partitions = &self.case.partitions;
-        let HistoryPartition { entries, computes, .. } = &partitions[self.place];
-        let [each, shared] = if *computes { LOCATING_STEPS_COMPUTED } else { LOCATING_STEPS };
+        let HistoryPartition {
+            entries, computes, ..
+        } = &partitions[self.place];
+        let [each, shared] = if *computes {
+            LOCATING_STEPS_COMPUTED
+        } else {
+            LOCATING_STEPS
+        };
         self.steps_left = each * entries.len() as u64 + shared / partitions.len() as u64;
         self.is_locating = true;
     }
@@ -195,18 +248,25 @@ impl<'c> PerObjectCheck<'c> {
         let refutations = self.case.find_impossible_results();
         if self.question == Verbosity::Verdict && refutations.first.is_some() {
             let is_own = refutations.find_invalid_operation(self.place).is_some();
-            let verdict = if is_own { Verdict::Invalid } else { Verdict::Unknown };
+            let verdict = if is_own {
+                Verdict::Invalid
+            } else {
+                Verdict::Unknown
+            };
             return Some(PerObjectResult::new(verdict, refutation::ALGORITHM));
         }
         self.horizon = self.horizon.into_iter().chain(refutations.first).min();
         None
     }
 
-    /// Returns true if fewer than `returns` operations completed before the event with the index `horizon`.
+    /// Returns true if fewer than `returns` operations completed before the event with the index
+    /// `horizon`.
     fn has_fewer_returns(&self, returns: usize) -> bool {
         let entries = &self.case.partitions[self.place].entries;
-        let returned = |entry: &&OperationEntry| self.case.operations[entry.source as usize].returned;
-        let is_before = |entry: &&OperationEntry| entry.ret != NEVER && returned(entry) < self.horizon;
+        let returned =
+            |entry: &&OperationEntry| self.case.operations[entry.source as usize].returned;
+        let is_before =
+            |entry: &&OperationEntry| entry.ret != NEVER && returned(entry) < self.horizon;
         self.horizon.is_some() && entries.iter().filter(is_before).count() < returns
     }
 

@@ -30,7 +30,8 @@ pub struct Report {
     pub partitions: usize,
     /// False if no completed operation constrains the order.
     pub has_constraints: bool,
-    /// An earlier operation may also be impossible, unless [`ViolationExplanation::is_first`] is true.
+    /// An earlier operation may also be impossible, unless [`ViolationExplanation::is_first`] is
+    /// true.
     pub first_impossible: Option<ReportedOperation>,
     pub explanation: Option<ViolationExplanation>,
     pub note: Option<String>,
@@ -69,9 +70,20 @@ impl Report {
             (_, true) => None,
             (_, false) => Some("no completed operation constrains the order: every order is legal"),
         };
-        let verdict = if operations.total() == 0 { Verdict::Unknown } else { Verdict::Valid };
+        let verdict = if operations.total() == 0 {
+            Verdict::Unknown
+        } else {
+            Verdict::Valid
+        };
         let note = note.map(str::to_owned);
-        Report { verdict, operations, partitions, has_constraints, note, ..Report::default() }
+        Report {
+            verdict,
+            operations,
+            partitions,
+            has_constraints,
+            note,
+            ..Report::default()
+        }
     }
 
     pub(super) fn add_result_of_key(&mut self, key: Option<&Value>, result: &PerObjectResult) {
@@ -80,13 +92,17 @@ impl Report {
         }
         let algorithm = result.algorithm;
         // If `self.algorithm` contains only one name, `==` is sufficient and faster than `split`.
-        let is_known = self.algorithm == algorithm || self.algorithm.split(" + ").any(|one| one == algorithm);
+        let is_known =
+            self.algorithm == algorithm || self.algorithm.split(" + ").any(|one| one == algorithm);
         if !algorithm.is_empty() && !is_known {
             let and = if self.algorithm.is_empty() { "" } else { " + " };
             self.algorithm += &format!("{and}{algorithm}");
         }
         if let Some(note) = &result.note {
-            let earlier = self.note.take().map_or(String::new(), |earlier| earlier + "; ");
+            let earlier = self
+                .note
+                .take()
+                .map_or(String::new(), |earlier| earlier + "; ");
             let on_key = key.map_or(String::new(), |key| format!("key {key}: "));
             self.note = Some(format!("{earlier}{on_key}{note}"));
         }
@@ -94,7 +110,11 @@ impl Report {
 
     pub(crate) fn describe_operation_counts(counts: OutcomeCounts, keys: usize) -> String {
         let (total, OutcomeCounts { ok, fail, info }) = (counts.total(), counts);
-        let operations = if total == 1 { "operation" } else { "operations" };
+        let operations = if total == 1 {
+            "operation"
+        } else {
+            "operations"
+        };
         format!("{total} {operations} ({ok} ok, {fail} fail, {info} info), keys: {keys}")
     }
 
@@ -105,17 +125,30 @@ impl Report {
         let (Some(first), Some(why)) = (&self.first_impossible, &self.explanation) else {
             return lines.join("\n") + "\n";
         };
-        let which = if why.is_first { "The first impossible" } else { "An impossible" };
+        let which = if why.is_first {
+            "The first impossible"
+        } else {
+            "An impossible"
+        };
         lines.push(format!("{which} operation: {first}."));
         lines.extend(why.reason.iter().map(|reason| format!("Reason: {reason}.")));
         let (count, on_key) = (why.possible_before, first.describe_key_of_operation());
         if why.is_first && count > 0 {
-            let [operations, have] = if count == 1 { ["operation", "has"] } else { ["operations", "have"] };
+            let [operations, have] = if count == 1 {
+                ["operation", "has"]
+            } else {
+                ["operations", "have"]
+            };
             let earlier = format!("the {count} {operations}{on_key} that returned earlier");
-            lines.push(format!("Without this operation, {earlier} {have} a legal order."));
+            lines.push(format!(
+                "Without this operation, {earlier} {have} a legal order."
+            ));
         }
         if !why.states.is_empty() {
-            lines.push(format!("Possible states at that point: {}.", why.states.join(", ")));
+            lines.push(format!(
+                "Possible states at that point: {}.",
+                why.states.join(", ")
+            ));
         }
         lines.join("\n") + "\n\n" + &why.picture
     }
@@ -126,27 +159,51 @@ impl ReportedOperation {
         operation: &HistoryOperation,
         origin: &SourceMap,
     ) -> Option<Self> {
-        let HistoryOperation { process, f, key, input, output, returned, .. } = operation.clone();
+        let HistoryOperation {
+            process,
+            f,
+            key,
+            input,
+            output,
+            returned,
+            ..
+        } = operation.clone();
         let value = match f.name() {
             "read" | "get" | "txn" | "propose" if !output.is_nil() => output,
             _ if input.is_nil() => output,
             _ => input,
         };
         let (index, name) = (returned?, origin.find_process_name(process).map(Text::from));
-        Some(ReportedOperation { index, process, f, key, value, place: origin.locate_event(index), name })
+        Some(ReportedOperation {
+            index,
+            process,
+            f,
+            key,
+            value,
+            place: origin.locate_event(index),
+            name,
+        })
     }
 
     fn describe_key_of_operation(&self) -> String {
-        self.key.as_ref().map_or(String::new(), |key| format!(" on key {}", key.to_short_text()))
+        self.key.as_ref().map_or(String::new(), |key| {
+            format!(" on key {}", key.to_short_text())
+        })
     }
 }
 
 impl fmt::Display for ReportedOperation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (function, value) = (shorten_text(self.f.name()), self.value.to_short_text());
-        let process = self.name.as_ref().map_or_else(|| self.process.to_string(), shorten_text);
+        let process = self
+            .name
+            .as_ref()
+            .map_or_else(|| self.process.to_string(), shorten_text);
         let (key, place) = (self.describe_key_of_operation(), &self.place);
-        write!(f, "{function} {value} by process {process}{key}, completed in {place}")
+        write!(
+            f,
+            "{function} {value} by process {process}{key}, completed in {place}"
+        )
     }
 }
 
@@ -168,17 +225,36 @@ pub(super) fn draw_operation_timeline<'o>(
     origin: &SourceMap,
 ) -> String {
     let rows = choose_timeline_operations(operations, impossible, cause);
-    let events = || rows.iter().flat_map(|row| [Some(row.invoked), find_return_event(row)]).flatten();
+    let events = || {
+        rows.iter()
+            .flat_map(|row| [Some(row.invoked), find_return_event(row)])
+            .flatten()
+    };
     let column = |event: usize| events().filter(|&earlier| earlier < event).count() * STEP;
-    let labels: Vec<String> = rows.iter().map(|row| format_timeline_label(row, origin)).collect();
-    let margin = labels.iter().map(|label| label.chars().count()).max().unwrap_or(0) + 2;
+    let labels: Vec<String> = rows
+        .iter()
+        .map(|row| format_timeline_label(row, origin))
+        .collect();
+    let margin = labels
+        .iter()
+        .map(|label| label.chars().count())
+        .max()
+        .unwrap_or(0)
+        + 2;
 
     let mut text = String::new();
     for (row, label) in rows.iter().zip(&labels) {
         let (start, returned) = (column(row.invoked), find_return_event(row));
-        let (end, tip) = (column(returned.unwrap_or(usize::MAX)), if returned.is_some() { '|' } else { '>' });
+        let (end, tip) = (
+            column(returned.unwrap_or(usize::MAX)),
+            if returned.is_some() { '|' } else { '>' },
+        );
         let (before, bar) = (" ".repeat(start), "-".repeat(end - start - 1));
-        let mark = if row.invoked == impossible.invoked { "  <- impossible" } else { "" };
+        let mark = if row.invoked == impossible.invoked {
+            "  <- impossible"
+        } else {
+            ""
+        };
         text += &format!("{label:margin$}{before}|{bar}{tip}{mark}\n");
     }
     text
@@ -186,7 +262,9 @@ pub(super) fn draw_operation_timeline<'o>(
 
 /// The timeline shows the return of an operation only if the operation succeeded.
 fn find_return_event(operation: &HistoryOperation) -> Option<usize> {
-    operation.returned.filter(|_| operation.outcome == Completion::Ok)
+    operation
+        .returned
+        .filter(|_| operation.outcome == Completion::Ok)
 }
 
 /// The timeline always shows `cause`, and the last write of the value that `impossible` returned.
@@ -196,18 +274,23 @@ fn choose_timeline_operations<'o>(
     cause: Option<&'o HistoryOperation>,
 ) -> Vec<&'o HistoryOperation> {
     let end = find_return_event(impossible).unwrap_or(usize::MAX);
-    let time = |row: &HistoryOperation| (find_return_event(row).unwrap_or(row.invoked), row.invoked);
+    let time =
+        |row: &HistoryOperation| (find_return_event(row).unwrap_or(row.invoked), row.invoked);
     // Contains the latest operations, sorted by time.
     let mut latest: Vec<&HistoryOperation> = Vec::new();
     let mut writer = None;
     for row in operations {
         let is_read = row.input.is_nil();
-        let is_omitted = row.outcome == Completion::Fail || row.outcome == Completion::Info && is_read;
+        let is_omitted =
+            row.outcome == Completion::Fail || row.outcome == Completion::Info && is_read;
         if is_omitted || row.invoked >= end || row.invoked == impossible.invoked {
             continue;
         }
         if !is_read && row.input == impossible.output {
-            writer = writer.into_iter().chain([row]).max_by_key(|writer| time(writer));
+            writer = writer
+                .into_iter()
+                .chain([row])
+                .max_by_key(|writer| time(writer));
         }
         latest.insert(latest.partition_point(|other| time(other) < time(row)), row);
         if latest.len() > ROWS_MAX {
@@ -215,7 +298,11 @@ fn choose_timeline_operations<'o>(
         }
     }
     let mut rows = vec![impossible];
-    for operation in cause.into_iter().chain(writer).chain(latest.into_iter().rev()) {
+    for operation in cause
+        .into_iter()
+        .chain(writer)
+        .chain(latest.into_iter().rev())
+    {
         if rows.len() < ROWS_MAX && rows.iter().all(|row| row.invoked != operation.invoked) {
             rows.push(operation);
         }
@@ -225,11 +312,19 @@ fn choose_timeline_operations<'o>(
 }
 
 fn format_timeline_label(operation: &HistoryOperation, origin: &SourceMap) -> String {
-    let HistoryOperation { f, input, output, outcome, .. } = operation;
+    let HistoryOperation {
+        f,
+        input,
+        output,
+        outcome,
+        ..
+    } = operation;
     let (process, f) = (origin.describe_process(operation.process), shorten_text(f));
     let value = match outcome {
         Completion::Info => format!("{} ?", input.to_short_text()),
-        _ if operation.f == Function::Read || input.is_nil() => format!("-> {}", output.to_short_text()),
+        _ if operation.f == Function::Read || input.is_nil() => {
+            format!("-> {}", output.to_short_text())
+        }
         _ => input.to_short_text(),
     };
     format!("{process}  {f} {value}")
@@ -255,7 +350,8 @@ mod tests {
         )
         .unwrap();
         let operations = history.operations().unwrap();
-        let picture = draw_operation_timeline(operations.iter(), &operations[4], None, SourceMap::EMPTY);
+        let picture =
+            draw_operation_timeline(operations.iter(), &operations[4], None, SourceMap::EMPTY);
         let expected = "\
 process 0  write 1      |-----|
 process 5  cas [7,8] ?     |----------------->

@@ -1,7 +1,9 @@
-//! Finds a legal order of operations for pictures of a history. Verdicts do not depend on this search.
+//! Finds a legal order of operations for pictures of a history. Verdicts do not depend on this
+//! search.
 //!
-//! The checkers prove that an order exists, and most of them never construct one. This depth-first search uses
-//! just-in-time linearization (Lowe, *Testing for Linearizability*, 2017), and has a small budget.
+//! The checkers prove that an order exists, and most of them never construct one. This depth-first
+//! search uses just-in-time linearization (Lowe, *Testing for Linearizability*, 2017), and has a
+//! small budget.
 
 use super::automaton::{EXPECTED_STATES_MAX, IdAllocator, NONE, StateId};
 use super::erased::StateStore;
@@ -13,14 +15,19 @@ use crate::history::HistoryOperation;
 /// For `n` operations on an object, the search may take `MAX_STEPS[0] * n + MAX_STEPS[1]` steps.
 const MAX_STEPS: [usize; 2] = [24, 1 << 12];
 const MAX_BYTES: usize = 1 << 27;
-/// The search gives up if more operations than `MAX_OPEN` overlap, including operations without a result.
+/// The search gives up if more operations than `MAX_OPEN` overlap, including operations without a
+/// result.
 const MAX_OPEN: usize = 512;
 
 impl CheckInput {
-    /// For each object, returns indices into [`CheckInput::operations`] in a legal order. The order ends early
-    /// at an impossible operation, after the history event `end`, or if the search exceeds its budget.
+    /// For each object, returns indices into [`CheckInput::operations`] in a legal order. The order
+    /// ends early at an impossible operation, after the history event `end`, or if the search
+    /// exceeds its budget.
     pub(crate) fn find_legal_orders(&self, end: usize) -> Vec<Vec<usize>> {
-        self.partitions.iter().map(|partition| WitnessSearch::new(self, partition, end).run()).collect()
+        self.partitions
+            .iter()
+            .map(|partition| WitnessSearch::new(self, partition, end).run())
+            .collect()
     }
 }
 
@@ -50,44 +57,84 @@ struct Prefix {
 impl<'a> WitnessSearch<'a> {
     fn new(case: &'a CheckInput, partition: &HistoryPartition, end: usize) -> Self {
         let source = |source: u32| (source as usize, &case.operations[source as usize]);
-        let entries =
-            &partition.entries[..partition.entries.partition_point(|e| source(e.source).1.invoked <= end)];
-        let mut states = case.model.create_state_store(Some(&mut entries.iter().map(|e| source(e.source).1)));
+        let entries = &partition.entries[..partition
+            .entries
+            .partition_point(|e| source(e.source).1.invoked <= end)];
+        let mut states = case
+            .model
+            .create_state_store(Some(&mut entries.iter().map(|e| source(e.source).1)));
         let mut ids = IdAllocator::new(EXPECTED_STATES_MAX);
         states.add_initial_state(true, &mut ids);
-        let operations = entries.iter().map(|entry| source(entry.source)).map(|(index, operation)| {
-            (index, operation, states.effect(operation, &mut ids).unwrap_or(Effect::NOTHING))
-        });
+        let operations =
+            entries
+                .iter()
+                .map(|entry| source(entry.source))
+                .map(|(index, operation)| {
+                    (
+                        index,
+                        operation,
+                        states
+                            .effect(operation, &mut ids)
+                            .unwrap_or(Effect::NOTHING),
+                    )
+                });
         let operations: Vec<_> = operations.collect();
         let has_result: Vec<bool> = entries.iter().map(|entry| entry.ret != NEVER).collect();
         let completed = (0..entries.len()).filter(|&index| has_result[index]);
         let returns = completed.filter_map(|index| Some((operations[index].1.returned?, index)));
         let mut returns: Vec<(usize, usize)> = returns.filter(|(event, _)| *event <= end).collect();
         returns.sort_unstable();
-        WitnessSearch { operations, returns, has_result, states, ids, links: Vec::new() }
+        WitnessSearch {
+            operations,
+            returns,
+            has_result,
+            states,
+            ids,
+            links: Vec::new(),
+        }
     }
 
     fn run(mut self) -> Vec<usize> {
         let mut longest = (0, None);
         let (mut stack, mut visited) = (vec![(Prefix::default(), 0)], HashTable::new());
         for _ in 0..MAX_STEPS[0] * self.operations.len() + MAX_STEPS[1] {
-            let Some((mut prefix, attempt)) = stack.pop() else { break };
+            let Some((mut prefix, attempt)) = stack.pop() else {
+                break;
+            };
             let due = self.advance_to_next_choice(&mut prefix);
             if prefix.returns > longest.0 {
                 longest = (prefix.returns, prefix.last_link);
             }
-            let is_affordable = prefix.open.len() <= MAX_OPEN && self.states.memory_bytes() <= MAX_BYTES;
-            let Some(due) = due.filter(|_| is_affordable) else { break };
+            let is_affordable =
+                prefix.open.len() <= MAX_OPEN && self.states.memory_bytes() <= MAX_BYTES;
+            let Some(due) = due.filter(|_| is_affordable) else {
+                break;
+            };
             if attempt == 0 && visited.insert(hash_prefix(&prefix), ()).is_some() {
                 continue;
             }
-            let with_result = prefix.open.iter().filter(|&&index| index != due && self.has_result[index]);
-            let without_result = prefix.open.iter().rev().filter(|&&index| self.is_useful(index, &prefix));
-            let Some(&next) = [due].iter().chain(with_result).chain(without_result).nth(attempt) else {
+            let with_result = prefix
+                .open
+                .iter()
+                .filter(|&&index| index != due && self.has_result[index]);
+            let without_result = prefix
+                .open
+                .iter()
+                .rev()
+                .filter(|&&index| self.is_useful(index, &prefix));
+            let Some(&next) = [due]
+                .iter()
+                .chain(with_result)
+                .chain(without_result)
+                .nth(attempt)
+            else {
                 continue;
             };
             let longer = self.apply(next, prefix.state).map(|state| {
-                let mut longer = Prefix { state, ..prefix.clone() };
+                let mut longer = Prefix {
+                    state,
+                    ..prefix.clone()
+                };
                 self.linearize(next, &mut longer);
                 (longer, 0)
             });
@@ -95,22 +142,31 @@ impl<'a> WitnessSearch<'a> {
             stack.extend(longer);
         }
         let links = std::iter::successors(longest.1, |&link| self.links[link].1);
-        let mut order: Vec<usize> = links.map(|link| self.operations[self.links[link].0].0).collect();
+        let mut order: Vec<usize> = links
+            .map(|link| self.operations[self.links[link].0].0)
+            .collect();
         order.reverse();
         order
     }
 
-    /// Linearizes each legal read at once. Returns the next operation that returns before it is linearized.
+    /// Linearizes each legal read at once. Returns the next operation that returns before it is
+    /// linearized.
     fn advance_to_next_choice(&mut self, prefix: &mut Prefix) -> Option<usize> {
         loop {
             let &(event, due) = self.returns.get(prefix.returns)?;
-            while self.operations.get(prefix.calls).is_some_and(|(_, call, _)| call.invoked < event) {
+            while self
+                .operations
+                .get(prefix.calls)
+                .is_some_and(|(_, call, _)| call.invoked < event)
+            {
                 prefix.open.push(prefix.calls);
                 prefix.calls += 1;
             }
             for position in (0..prefix.open.len()).rev() {
                 let index = prefix.open[position];
-                if !self.operations[index].2.changes_state() && self.apply(index, prefix.state).is_some() {
+                if !self.operations[index].2.changes_state()
+                    && self.apply(index, prefix.state).is_some()
+                {
                     self.linearize(index, prefix);
                 }
             }
@@ -121,7 +177,8 @@ impl<'a> WitnessSearch<'a> {
         }
     }
 
-    /// An operation without a result is useful only if another open operation may require its state.
+    /// An operation without a result is useful only if another open operation may require its
+    /// state.
     fn is_useful(&self, index: usize, prefix: &Prefix) -> bool {
         let may_require = |state, &other: &usize| match self.operations[other].2 {
             Effect::Assign { guard, .. } => guard == state,
@@ -129,8 +186,12 @@ impl<'a> WitnessSearch<'a> {
         };
         match self.operations[index].2 {
             _ if self.has_result[index] => false,
-            Effect::Assign { guard: Some(guard), .. } if guard != prefix.state => false,
-            Effect::Assign { leaves, .. } => prefix.open.iter().any(|other| may_require(leaves, other)),
+            Effect::Assign {
+                guard: Some(guard), ..
+            } if guard != prefix.state => false,
+            Effect::Assign { leaves, .. } => {
+                prefix.open.iter().any(|other| may_require(leaves, other))
+            }
             Effect::Compute | Effect::Inspect => true,
         }
     }
@@ -138,9 +199,9 @@ impl<'a> WitnessSearch<'a> {
     /// Returns `None` if the operation is illegal in `state`.
     fn apply(&mut self, index: usize, state: StateId) -> Option<StateId> {
         match self.operations[index] {
-            (_, _, Effect::Assign { guard, leaves }) => {
-                guard.is_none_or(|guard| guard == state).then_some(leaves.unwrap_or(state))
-            }
+            (_, _, Effect::Assign { guard, leaves }) => guard
+                .is_none_or(|guard| guard == state)
+                .then_some(leaves.unwrap_or(state)),
             (_, operation, _) => {
                 Some(self.states.next_state(state, operation, &mut self.ids)).filter(|s| *s != NONE)
             }
@@ -158,6 +219,9 @@ impl<'a> WitnessSearch<'a> {
 fn hash_prefix(prefix: &Prefix) -> u64 {
     let mut digest = Digest::new();
     digest.hash_u64_pair(u64::from(prefix.state), prefix.returns as u64);
-    prefix.open.iter().for_each(|&index| digest.hash_u64(index as u64));
+    prefix
+        .open
+        .iter()
+        .for_each(|&index| digest.hash_u64(index as u64));
     digest.value()
 }

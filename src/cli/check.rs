@@ -32,15 +32,16 @@ pub(super) struct CheckArguments {
     #[arg(long, value_name = "VALUE", default_value = "nil")]
     #[arg(value_parser = Value::from_str, allow_hyphen_values = true)]
     initial: Value,
-    /// Meaning of a read that returned nil: absent (there was no value) or unknown (every value is possible)
-    /// [default: absent; with --initial: unknown]
+    /// Meaning of a read that returned nil: absent (there was no value) or unknown (every value is
+    /// possible) [default: absent; with --initial: unknown]
     #[arg(long, value_name = "MEANING", value_parser = NilReads::parse)]
     nil_reads: Option<NilReads>,
     /// Consistency level to check: linearizable, sequential, causal, … (`atropos list levels`)
     /// [default: linearizable; with --staleness or --durability: none]
     #[arg(long, value_name = "LEVEL", value_parser = Level::parse)]
     level: Option<Level>,
-    /// Find the strongest level that the history satisfies, and the violation of the next stronger level
+    /// Find the strongest level that the history satisfies, and the violation of the next stronger
+    /// level
     #[arg(long, conflicts_with = "level")]
     strongest: bool,
     /// Report the staleness of reads, in time and in versions
@@ -83,12 +84,17 @@ impl CheckArguments {
 }
 
 fn parse_seconds(text: &str) -> Result<f64, String> {
-    let seconds = text.parse().ok().filter(|seconds: &f64| seconds.is_finite() && *seconds >= 0.0);
+    let seconds = text
+        .parse()
+        .ok()
+        .filter(|seconds: &f64| seconds.is_finite() && *seconds >= 0.0);
     seconds.ok_or_else(|| "expected a number of seconds such as 10 or 0.5".to_owned())
 }
 
 fn parse_memory_size(text: &str) -> Result<u64, String> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    let digits = text
+        .find(|c: char| !c.is_ascii_digit())
+        .unwrap_or(text.len());
     let factor = match text[digits..].to_ascii_uppercase().as_str() {
         "" | "B" => Some(1),
         "K" | "KB" | "KIB" => Some(1 << 10),
@@ -97,30 +103,48 @@ fn parse_memory_size(text: &str) -> Result<u64, String> {
         _ => None,
     };
     let number = text[..digits].parse::<u64>().ok();
-    let bytes = number.zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
+    let bytes = number
+        .zip(factor)
+        .and_then(|(number, factor)| number.checked_mul(factor));
     bytes.ok_or_else(|| "expected a size such as 500M or 8G".to_owned())
 }
 
 fn select_model(args: &CheckArguments, own: &[NamedModel]) -> Result<NamedModel> {
     if let Some(model) = own.iter().find(|model| model.name == args.model) {
         let has_options = !args.initial.is_nil() || args.nil_reads.is_some();
-        let why = format!("the model `{}` supports neither --initial nor --nil-reads", model.name);
-        return if has_options { Err(why.into()) } else { Ok(model.clone()) };
+        let why = format!(
+            "the model `{}` supports neither --initial nor --nil-reads",
+            model.name
+        );
+        return if has_options {
+            Err(why.into())
+        } else {
+            Ok(model.clone())
+        };
     }
     let name = ModelName::parse(&args.model)
         .map_err(|why| format!("--model: {why}{}", describe_custom_models(own)))?;
     let mut specification = Specification::new(name, args.initial.clone());
     specification.nil_reads = args.nil_reads.unwrap_or(specification.nil_reads);
-    let model =
-        SelectedModel::from_specification(specification).map_err(|why| format!("--initial: {why}"))?;
-    Ok(NamedModel { name: name.name(), doc: name.doc(), model })
+    let model = SelectedModel::from_specification(specification)
+        .map_err(|why| format!("--initial: {why}"))?;
+    Ok(NamedModel {
+        name: name.name(),
+        doc: name.doc(),
+        model,
+    })
 }
 
 fn describe_custom_models(own: &[NamedModel]) -> String {
-    own.iter().map(|model| format!("\nthis program also has the model {}", model.name)).collect()
+    own.iter()
+        .map(|model| format!("\nthis program also has the model {}", model.name))
+        .collect()
 }
 
-pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandContext) -> Result<()> {
+pub(super) fn check_history_file(
+    args: &CheckArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
     let watch = Stopwatch::start();
     let invalid = |error: HistoryError| args.source.describe_history_error(&error);
     let NamedModel { name, model, .. } = select_model(args, session.models)?;
@@ -128,17 +152,25 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
     let history = args.source.read(KeyDetection::Recognised)?;
     let operations = history.operations().map_err(invalid)?;
     specification()
-        .map_or(Ok(()), |model| reject_reads_with_steps(model, &history, &operations))
+        .map_or(Ok(()), |model| {
+            reject_reads_with_steps(model, &history, &operations)
+        })
         .map_err(invalid)?;
     let mut remarks = args.source.list_parser_assumptions(&history);
     let load_seconds = watch.elapsed_seconds();
     session.interrupt.listen_for_signals()?;
 
     // The time limit includes the time to sort the operations by key.
-    let limits = CheckLimits { seconds: args.timeout, bytes: args.memory, ..CheckLimits::default() };
+    let limits = CheckLimits {
+        seconds: args.timeout,
+        bytes: args.memory,
+        ..CheckLimits::default()
+    };
     let (threads, interrupt) = (sweep::count_available_threads(), &session.interrupt);
     let case = model
-        .split_history_unless_interrupted(&history, operations, &|| !limits.is_check_cancelled(interrupt))
+        .split_history_unless_interrupted(&history, operations, &|| {
+            !limits.is_check_cancelled(interrupt)
+        })
         .map_err(|mut error| {
             if let Ok(specification) = specification() {
                 error = suggest_models(error, &history, specification.model);
@@ -156,10 +188,15 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
     let levels = question.map(check).transpose()?;
     let mut report = None;
     if question.is_none() && !args.has_analysis() {
-        let wanted = if args.verdict_only { Verbosity::Verdict } else { Verbosity::Explanation };
+        let wanted = if args.verdict_only {
+            Verbosity::Verdict
+        } else {
+            Verbosity::Explanation
+        };
         let found = sweep::check_history(&case, wanted, threads, &limits, interrupt)?;
         let report = report.insert(case.require_evidence(found));
-        let suggest = |first| suggest_initial_value(first, case.operations(), specification().ok()?);
+        let suggest =
+            |first| suggest_initial_value(first, case.operations(), specification().ok()?);
         remarks.extend(report.first_impossible.as_ref().and_then(suggest));
     } else if question.is_none() {
         remarks.push("linearizability was not checked; add --level linearizable".to_owned());
@@ -168,12 +205,18 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
         return Err(CommandError::Interrupted);
     }
     let (wall_seconds, peak_memory_bytes) = (limits.start.elapsed_seconds(), read_peak_memory());
-    let staleness = args.staleness.then(|| Staleness::of(&history, case.operations(), specification()?));
-    let durability = args.durability.then(|| Durability::from_proven_losses(&case, specification()?));
-    let unchecked_nil_reads =
-        specification().map_or(0, |model| model.count_unchecked_nil_reads(case.operations()));
-    let nil_reads_note =
-        specification().ok().and_then(|model| describe_nil_reads(unchecked_nil_reads, model));
+    let staleness = args
+        .staleness
+        .then(|| Staleness::of(&history, case.operations(), specification()?));
+    let durability = args
+        .durability
+        .then(|| Durability::from_proven_losses(&case, specification()?));
+    let unchecked_nil_reads = specification().map_or(0, |model| {
+        model.count_unchecked_nil_reads(case.operations())
+    });
+    let nil_reads_note = specification()
+        .ok()
+        .and_then(|model| describe_nil_reads(unchecked_nil_reads, model));
     remarks.extend(nil_reads_note.clone());
     let ladder = levels.as_ref().map(|levels| &levels.ladder);
     let results = HistoryCheckResults {
@@ -185,13 +228,23 @@ pub(super) fn check_history_file(args: &CheckArguments, session: &mut CommandCon
         load_seconds,
         wall_seconds,
         peak_memory_bytes,
-        report: report.as_ref().or(levels.as_ref().and_then(|levels| levels.report.as_ref())),
-        level: question.zip(ladder).map(|(asked, ladder)| (choose_reported_level(asked, ladder), ladder)),
+        report: report
+            .as_ref()
+            .or(levels.as_ref().and_then(|levels| levels.report.as_ref())),
+        level: question
+            .zip(ladder)
+            .map(|(asked, ladder)| (choose_reported_level(asked, ladder), ladder)),
         lists_all_levels: question == Some(RequestedConsistency::Strongest),
-        staleness: staleness.transpose().map_err(|why| format!("--staleness: {why}"))?,
-        durability: durability.transpose().map_err(|why| format!("--durability: {why}"))?,
+        staleness: staleness
+            .transpose()
+            .map_err(|why| format!("--staleness: {why}"))?,
+        durability: durability
+            .transpose()
+            .map_err(|why| format!("--durability: {why}"))?,
     };
-    args.html.iter().try_for_each(|path| write_page(path, &history, &results, session))?;
+    args.html
+        .iter()
+        .try_for_each(|path| write_page(path, &history, &results, session))?;
     write_results(&results, nil_reads_note, args.json, session)
 }
 
@@ -200,13 +253,19 @@ fn reject_reads_with_steps(
     history: &History,
     operations: &[HistoryOperation],
 ) -> Result<(), HistoryError> {
-    let Some(read) = specification.find_read_with_steps(operations) else { return Ok(()) };
-    let message = "this read is a list of steps [f register value]: check it with --model multi-register";
+    let Some(read) = specification.find_read_with_steps(operations) else {
+        return Ok(());
+    };
+    let message =
+        "this read is a list of steps [f register value]: check it with --model multi-register";
     Err(history.create_error_at(read.invoked, message.to_owned()))
 }
 
 fn require_evidence_for_levels(ladder: &mut ConsistencyReport, case: &CheckInput) {
-    let has_violation = ladder.level_results().iter().any(|result| result.verdict == Verdict::Invalid);
+    let has_violation = ladder
+        .level_results()
+        .iter()
+        .any(|result| result.verdict == Verdict::Invalid);
     if let Some(why) = case.explain_missing_evidence().filter(|_| !has_violation) {
         *ladder = ConsistencyReport::new_with_unknown_verdicts(why);
     }
@@ -227,27 +286,64 @@ fn write_page(
     results: &HistoryCheckResults,
     session: &mut CommandContext,
 ) -> Result<()> {
-    let HistoryCheckResults { file, model, case, report, .. } = *results;
-    let name = path.file_name().and_then(OsStr::to_str).filter(|_| !path.is_dir());
-    let name = name.ok_or_else(|| format!("--html: `{}` is not the name of a file", path.display()))?;
-    if path.canonicalize().is_ok_and(|page| Path::new(file).canonicalize().is_ok_and(|input| input == page)) {
-        return Err(
-            format!("--html: the page would replace the history `{file}`; choose another file").into()
-        );
+    let HistoryCheckResults {
+        file,
+        model,
+        case,
+        report,
+        ..
+    } = *results;
+    let name = path
+        .file_name()
+        .and_then(OsStr::to_str)
+        .filter(|_| !path.is_dir());
+    let name =
+        name.ok_or_else(|| format!("--html: `{}` is not the name of a file", path.display()))?;
+    if path.canonicalize().is_ok_and(|page| {
+        Path::new(file)
+            .canonicalize()
+            .is_ok_and(|input| input == page)
+    }) {
+        return Err(format!(
+            "--html: the page would replace the history `{file}`; choose another file"
+        )
+        .into());
     }
-    let weaker = results.level.map(|(result, _)| result).filter(|result| result.level != Level::Linearizable);
+    let weaker = results
+        .level
+        .map(|(result, _)| result)
+        .filter(|result| result.level != Level::Linearizable);
     let of_level = weaker.and_then(|result| Some((result.level.name(), result.examples.first()?)));
-    let lost = results.durability.as_ref().filter(|found| found.verdict == Verdict::Invalid);
+    let lost = results
+        .durability
+        .as_ref()
+        .filter(|found| found.verdict == Verdict::Invalid);
     let violation = of_level.or_else(|| Some(("durability", lost?.examples.first()?)));
-    let (verdict, report) = (results.summarize_history_check().0, report.filter(|_| weaker.is_none()));
-    let page =
-        render_history_page(&CheckedHistory { file, model, history, case, verdict, report, violation });
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let (verdict, report) = (
+        results.summarize_history_check().0,
+        report.filter(|_| weaker.is_none()),
+    );
+    let page = render_history_page(&CheckedHistory {
+        file,
+        model,
+        history,
+        case,
+        verdict,
+        report,
+        violation,
+    });
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty());
     let mut draft = FileBatch::new(folder.unwrap_or(Path::new(".")))?;
     draft.write(name, |file| file.write_all(page.as_bytes()))?;
     draft.save_files()?;
     if !session.quiet {
-        writeln!(session.choose_output_stream(), "To see the history, open {}\n", path.display())?;
+        writeln!(
+            session.choose_output_stream(),
+            "To see the history, open {}\n",
+            path.display()
+        )?;
     }
     Ok(())
 }
@@ -264,30 +360,54 @@ fn write_results(
         session.write_json(&results.to_json())?;
     }
     if !session.quiet {
-        session.choose_output_stream().write_all(results.explain_check_results().as_bytes())?;
-    } else if let Some(violation) = results.describe_violation().filter(|_| verdict == Verdict::Invalid) {
+        session
+            .choose_output_stream()
+            .write_all(results.explain_check_results().as_bytes())?;
+    } else if let Some(violation) = results
+        .describe_violation()
+        .filter(|_| verdict == Verdict::Invalid)
+    {
         writeln!(session.choose_output_stream(), "{violation}")?;
     }
     let is_unchecked = results.level.is_none() && results.report.is_none();
     let unchecked = is_unchecked.then(|| "linearizability not checked".to_owned());
     // A valid history can have stale reads, so their number is printed next to the verdict.
     let staleness = results.staleness.as_ref().filter(|found| found.reads > 0);
-    let stale = staleness.map(|found| pluralize(found.stale, "stale read", "stale reads") + " measured");
-    let no_evidence = results.case.explain_missing_evidence().filter(|_| verdict == Verdict::Unknown);
-    let notes = [no_evidence.map(str::to_owned), unchecked, stale, nil_reads_note]
-        .into_iter()
-        .flatten()
-        .collect::<Vec<_>>()
-        .join(", ");
-    let verdict = if notes.is_empty() { verdict.to_string() } else { format!("{verdict} ({notes})") };
+    let stale =
+        staleness.map(|found| pluralize(found.stale, "stale read", "stale reads") + " measured");
+    let no_evidence = results
+        .case
+        .explain_missing_evidence()
+        .filter(|_| verdict == Verdict::Unknown);
+    let notes = [
+        no_evidence.map(str::to_owned),
+        unchecked,
+        stale,
+        nil_reads_note,
+    ]
+    .into_iter()
+    .flatten()
+    .collect::<Vec<_>>()
+    .join(", ");
+    let verdict = if notes.is_empty() {
+        verdict.to_string()
+    } else {
+        format!("{verdict} ({notes})")
+    };
     Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
 }
 
-fn choose_reported_level(question: RequestedConsistency, ladder: &ConsistencyReport) -> &LevelResult {
+fn choose_reported_level(
+    question: RequestedConsistency,
+    ladder: &ConsistencyReport,
+) -> &LevelResult {
     if let RequestedConsistency::Level(level) = question {
         return ladder.level_result(level);
     }
-    let strongest = ladder.strongest().first().map(|level| ladder.level_result(*level));
+    let strongest = ladder
+        .strongest()
+        .first()
+        .map(|level| ladder.level_result(*level));
     let reported = strongest.or_else(|| ladder.find_weakest_unsatisfied_level());
     reported.unwrap_or(ladder.level_result(Level::Linearizable))
 }

@@ -11,12 +11,14 @@ use crate::base::{ForkedSeed, SimDuration, SimTime};
 use crate::check::Verdict;
 use crate::history::HistoryOperation;
 use crate::report::palette::{BAD, HEADING, style_text};
-use crate::report::{RunResults, format_failed_checks, format_panic_summary, summary, summary_line};
+use crate::report::{
+    RunResults, format_failed_checks, format_panic_summary, summary, summary_line,
+};
 use crate::run::{LIVENESS, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
-    EventDigestRecorder, Interrupt, Interrupted, RunDifference, RunFunction, Stopwatch, has_exhausted_memory,
-    has_panicked, run_guarded, run_twice_and_record_digests,
+    EventDigestRecorder, Interrupt, Interrupted, RunDifference, RunFunction, Stopwatch,
+    has_exhausted_memory, has_panicked, run_guarded, run_twice_and_record_digests,
 };
 use crate::timeline::{PageNotes, Timeline};
 
@@ -27,7 +29,8 @@ pub(super) struct FinishedRun {
     pub(super) trail: Vec<u8>,
     pub(super) mismatch: Option<RunDifference>,
     pub(super) code: ExitCode,
-    /// [`FinishedRun::add_timeline`] sets the explanation of the failure and the content of `timeline.html`.
+    /// [`FinishedRun::add_timeline`] sets the explanation of the failure and the content of
+    /// `timeline.html`.
     pub(super) explanation: Vec<String>,
     pub(super) page: Option<String>,
 }
@@ -45,12 +48,25 @@ impl FinishedRun {
         let mut recorder = EventDigestRecorder::default();
         let (outcome, mismatch, trail) = match check_determinism {
             true => run_twice_and_record_digests(runner, scenario, seed, interrupt)?,
-            false => (run_guarded(runner, scenario, seed, &mut recorder, interrupt)?, None, recorder.trail),
+            false => (
+                run_guarded(runner, scenario, seed, &mut recorder, interrupt)?,
+                None,
+                recorder.trail,
+            ),
         };
         let mut run = FinishedRun::new(scenario, outcome, watch);
         run.results.deterministic = check_determinism.then_some(mismatch.is_none());
-        let code = if mismatch.is_some() { ExitCode::Mismatch } else { run.code };
-        Ok(FinishedRun { trail, mismatch, code, ..run })
+        let code = if mismatch.is_some() {
+            ExitCode::Mismatch
+        } else {
+            run.code
+        };
+        Ok(FinishedRun {
+            trail,
+            mismatch,
+            code,
+            ..run
+        })
     }
 
     pub(super) fn new(scenario: &Scenario, outcome: Outcome, watch: Stopwatch) -> Self {
@@ -61,7 +77,16 @@ impl FinishedRun {
         results.memory_exhausted = has_exhausted_memory(&outcome);
         let code = ExitCode::from_verdict(outcome.verdict, results.expected);
         let (trail, explanation) = Default::default();
-        FinishedRun { outcome, operations, results, trail, mismatch: None, code, explanation, page: None }
+        FinishedRun {
+            outcome,
+            operations,
+            results,
+            trail,
+            mismatch: None,
+            code,
+            explanation,
+            page: None,
+        }
     }
 
     /// Repeats the run to record it.
@@ -71,15 +96,21 @@ impl FinishedRun {
         session: &CommandContext,
     ) -> Result<(), Interrupted> {
         let may_continue = || !session.interrupt.is_interrupted();
-        let timeline = Timeline::record_again(session.runner, scenario, &self.outcome, &may_continue);
+        let timeline =
+            Timeline::record_again(session.runner, scenario, &self.outcome, &may_continue);
         if may_continue() {
             self.explanation = timeline.explain_failure(&self.outcome);
             self.page = Some(timeline.render_page(&self.outcome, &PageNotes::default()));
         }
-        if may_continue() { Ok(()) } else { Err(Interrupted) }
+        if may_continue() {
+            Ok(())
+        } else {
+            Err(Interrupted)
+        }
     }
 
-    /// With `--quiet`, the verdict alone would hide the writes that a run has lost without a violation.
+    /// With `--quiet`, the verdict alone would hide the writes that a run has lost without a
+    /// violation.
     fn format_permitted_loss(&self) -> String {
         let has_loss = self.outcome.losses.is_some_and(|losses| losses.lost > 0);
         if !has_loss || self.outcome.violation().is_some() {
@@ -118,14 +149,36 @@ impl FinishedRun {
         }
     }
 
-    pub(super) fn format_replay_command(&self, argument: &str, set: &[String], out: &Path) -> String {
-        let violations = self.outcome.checks.iter().filter(|check| check.verdict == Verdict::Invalid);
-        let first = violations.filter_map(|check| Some((check.at?, check.name))).min();
-        let mut text =
-            format_replay_command(argument, set, self.outcome.forked_seed(), first.map(|(at, _)| at), out);
-        // The replay ends at the violation. After a liveness violation, it continues while clients wait.
-        if let Some((at, _)) = first.filter(|(at, name)| *at < self.outcome.ended && *name != LIVENESS) {
-            text += &format!(" --until {}", at.since(SimTime::ZERO) + SimDuration::from_ms(1));
+    pub(super) fn format_replay_command(
+        &self,
+        argument: &str,
+        set: &[String],
+        out: &Path,
+    ) -> String {
+        let violations = self
+            .outcome
+            .checks
+            .iter()
+            .filter(|check| check.verdict == Verdict::Invalid);
+        let first = violations
+            .filter_map(|check| Some((check.at?, check.name)))
+            .min();
+        let mut text = format_replay_command(
+            argument,
+            set,
+            self.outcome.forked_seed(),
+            first.map(|(at, _)| at),
+            out,
+        );
+        // The replay ends at the violation. After a liveness violation, it continues while clients
+        // wait.
+        if let Some((at, _)) =
+            first.filter(|(at, name)| *at < self.outcome.ended && *name != LIVENESS)
+        {
+            text += &format!(
+                " --until {}",
+                at.since(SimTime::ZERO) + SimDuration::from_ms(1)
+            );
         }
         text
     }
@@ -142,7 +195,14 @@ impl FinishedRun {
         if session.is_for_program {
             session.write_json(&self.results)?;
         }
-        self.write_text_report(scenario, replay_command, results, earlier, difference, session)
+        self.write_text_report(
+            scenario,
+            replay_command,
+            results,
+            earlier,
+            difference,
+            session,
+        )
     }
 
     pub(super) fn write_text_report(
@@ -155,14 +215,29 @@ impl FinishedRun {
         session: &mut CommandContext,
     ) -> io::Result<()> {
         let text = match has_panicked(&self.outcome) && self.outcome.ended == SimTime::ZERO {
-            _ if session.quiet => format_failed_checks(&self.outcome) + &self.format_permitted_loss(),
+            _ if session.quiet => {
+                format_failed_checks(&self.outcome) + &self.format_permitted_loss()
+            }
             true => format_panic_summary(scenario, &self.outcome, &self.results),
-            false => summary(scenario, &self.outcome, &self.operations, &self.results, session.verbose),
+            false => summary(
+                scenario,
+                &self.outcome,
+                &self.operations,
+                &self.results,
+                session.verbose,
+            ),
         };
-        let note = earlier.note.as_ref().filter(|_| results.is_some() && !session.quiet);
+        let note = earlier
+            .note
+            .as_ref()
+            .filter(|_| results.is_some() && !session.quiet);
         let note = note.map_or(String::new(), |note| format!("\n{note}\n"));
         let explanation = self.format_explanation(results.filter(|_| !difference.keeps_results));
-        let text = if session.quiet { text } else { text + &explanation };
+        let text = if session.quiet {
+            text
+        } else {
+            text + &explanation
+        };
         let out = session.choose_output_stream();
         out.write_all(text.as_bytes())?;
         if let Some(mismatch) = &self.mismatch {
@@ -178,30 +253,54 @@ impl FinishedRun {
             None => verdict,
         };
         let verdict = (session.exit_code, verdict.as_str());
-        session.write_verdict_and_paths(&self.format_summary_line(), verdict, results, Some(replay_command))
+        session.write_verdict_and_paths(
+            &self.format_summary_line(),
+            verdict,
+            results,
+            Some(replay_command),
+        )
     }
 }
 
-pub(super) fn report_nondeterminism(mismatch: &RunDifference, out: &mut dyn Write) -> io::Result<()> {
+pub(super) fn report_nondeterminism(
+    mismatch: &RunDifference,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     writeln!(out, "\n{}", style_text(BAD, mismatch))?;
-    for (which, lines) in ["first run", "second run"].into_iter().zip(&mismatch.traced) {
+    for (which, lines) in ["first run", "second run"]
+        .into_iter()
+        .zip(&mismatch.traced)
+    {
         writeln!(out, "{which}, trace at that event:")?;
         if lines.is_empty() {
-            writeln!(out, "  (the run has no such event, or the trace does not show it)")?;
+            writeln!(
+                out,
+                "  (the run has no such event, or the trace does not show it)"
+            )?;
         }
-        lines.iter().try_for_each(|line| writeln!(out, "  {}", format_trace_line(line)))?;
+        lines
+            .iter()
+            .try_for_each(|line| writeln!(out, "  {}", format_trace_line(line)))?;
     }
     if mismatch.event.is_some() && mismatch.traced[0] == mismatch.traced[1] {
-        let cause = "the difference is in state that the trace does not show, or the protocol uses an \
-            unseeded source of randomness";
+        let cause = "the difference is in state that the trace does not show, or the protocol \
+             uses an unseeded source of randomness";
         writeln!(out, "The traces agree: {cause}.")?;
     }
     Ok(())
 }
 
 pub(super) fn format_trace_line(line: &TraceLine) -> String {
-    let TraceLine { event, time, kind, place, text } = line;
+    let TraceLine {
+        event,
+        time,
+        kind,
+        place,
+        text,
+    } = line;
     // `SimTime` ignores the width in a format string.
     let time = time.to_string();
-    format!("{event:>8}  {time:>14}  {kind:<12}  {place:<12}  {text}").trim_end().to_owned()
+    format!("{event:>8}  {time:>14}  {kind:<12}  {place:<12}  {text}")
+        .trim_end()
+        .to_owned()
 }

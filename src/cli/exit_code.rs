@@ -34,7 +34,10 @@ impl ExitCode {
     pub(super) fn choose_worse_exit_code(self, other: ExitCode) -> ExitCode {
         use ExitCode::{Interrupted, Mismatch, Success, Unknown, Usage, Violation};
         let worst_first = [Usage, Interrupted, Mismatch, Violation, Unknown];
-        worst_first.into_iter().find(|code| [self, other].contains(code)).unwrap_or(Success)
+        worst_first
+            .into_iter()
+            .find(|code| [self, other].contains(code))
+            .unwrap_or(Success)
     }
 
     pub(super) fn choose_verdict_color(self) -> Style {
@@ -67,7 +70,9 @@ impl CommandError {
     pub(super) fn create_unknown_argument_error(what: &str, name: &str, names: &[&str]) -> Self {
         let guess = format_name_suggestion(find_similar_name(name, names));
         let names = names.join(", ");
-        CommandError::Input(format!("there is no {what} `{name}`{guess}\nthe {what}s are {names}"))
+        CommandError::Input(format!(
+            "there is no {what} `{name}`{guess}\nthe {what}s are {names}"
+        ))
     }
 
     pub(super) fn write_error_message(&self, err: &mut dyn Write, exit_code: ExitCode) -> ExitCode {
@@ -76,20 +81,31 @@ impl CommandError {
             CommandError::Input(message) => format!("{label} {message}\n"),
             CommandError::File(error) => {
                 let saved = match error.published.as_slice() {
-                    [] => "The results of this run are not saved; earlier results are unchanged.".to_owned(),
-                    files => format!("Only these results of this run are saved: {}.", files.join(", ")),
+                    [] => "The results of this run are not saved; earlier results are unchanged."
+                        .to_owned(),
+                    files => format!(
+                        "Only these results of this run are saved: {}.",
+                        files.join(", ")
+                    ),
                 };
                 format!("{label} {error}\n{saved}\n")
             }
             CommandError::Scenario(diagnostics) => diagnostics.render(true),
             CommandError::ClosedPipe => return exit_code,
             CommandError::Interrupted => {
-                format!("{} nothing was saved\n", style_text(WARNING, "interrupted:"))
+                format!(
+                    "{} nothing was saved\n",
+                    style_text(WARNING, "interrupted:")
+                )
             }
         };
         // If stderr is closed, the exit code still reports the failure.
         let _ = err.write_all(text.as_bytes());
-        if matches!(self, CommandError::Interrupted) { ExitCode::Interrupted } else { ExitCode::Usage }
+        if matches!(self, CommandError::Interrupted) {
+            ExitCode::Interrupted
+        } else {
+            ExitCode::Usage
+        }
     }
 }
 
@@ -109,7 +125,9 @@ impl From<io::Error> for CommandError {
         if error.kind() == io::ErrorKind::BrokenPipe {
             return CommandError::ClosedPipe;
         }
-        CommandError::Input(format!("{error}\nThe rest of the output is lost; written files are complete."))
+        CommandError::Input(format!(
+            "{error}\nThe rest of the output is lost; written files are complete."
+        ))
     }
 }
 

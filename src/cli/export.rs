@@ -14,8 +14,8 @@ use super::output::format_command_line_option;
 use super::{CommandContext, CommandError, Result};
 use crate::base::HashTable;
 use crate::history::{
-    Event, Format, Function, History, KeyDetection, Kind, Value, find_similar_name, suggest_valid_names,
-    write_edn_for_checkers, write_jsonl,
+    Event, Format, Function, History, KeyDetection, Kind, Value, find_similar_name,
+    suggest_valid_names, write_edn_for_checkers, write_jsonl,
 };
 use crate::report::{FileBatch, FileError};
 use crate::sweep::Interrupt;
@@ -24,8 +24,9 @@ use crate::sweep::Interrupt;
 ///
 /// The output contains only operations of clients, and only fields that affect a verdict.
 ///
-/// Knossos and Jepsen's checkers expect the history of a single key in each EDN file. If the history has
-/// several keys, select one with --key, or give a folder as output to get a file for each key.
+/// Knossos and Jepsen's checkers expect the history of a single key in each EDN file. If the
+/// history has several keys, select one with --key, or give a folder as output to get a file for
+/// each key.
 #[derive(Debug, Args)]
 pub(super) struct ExportArguments {
     #[command(flatten)]
@@ -36,8 +37,8 @@ pub(super) struct ExportArguments {
     /// Write only the operations on this key
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Output file, or - for stdout. An existing file is replaced. If FILE is a folder or ends with /,
-    /// write one file for each key
+    /// Output file, or - for stdout. An existing file is replaced. If FILE is a folder or ends with
+    /// /, write one file for each key
     #[arg(short, long, value_name = "FILE", default_value = "-")]
     output: PathBuf,
 }
@@ -45,16 +46,21 @@ pub(super) struct ExportArguments {
 fn parse_output_format(name: &str) -> Result<Format, String> {
     match Format::from_name(name) {
         Some(format @ (Format::Jsonl | Format::Edn)) => Ok(format),
-        Some(format) => Err(format!("`{format}` is only an input format: expected jsonl or edn")),
-        None => Err(format!("unknown format `{name}`: {}", suggest_valid_names(&["jsonl", "edn"], name))),
+        Some(format) => Err(format!(
+            "`{format}` is only an input format: expected jsonl or edn"
+        )),
+        None => Err(format!(
+            "unknown format `{name}`: {}",
+            suggest_valid_names(&["jsonl", "edn"], name)
+        )),
     }
 }
 
 pub(super) fn export_history(args: &ExportArguments, session: &mut CommandContext) -> Result<()> {
     let history = args.read_history()?;
     if args.to == Format::Edn && has_ambiguous_lock_owner(&history) {
-        let note = "after an operation without a response, a client has a new process number in EDN. \
-                    Knossos then takes it for another client, which cannot release the lock";
+        let note = "after an operation without a response, a client has a new process number in \
+             EDN. Knossos then takes it for another client, which cannot release the lock";
         writeln!(session.err, "note: {note}")?;
     }
     if args.writes_to_stdout() {
@@ -70,27 +76,48 @@ pub(super) fn export_history(args: &ExportArguments, session: &mut CommandContex
             1 => " in 1 file".to_owned(),
             count => format!(" in {count} files, one for each key"),
         };
-        writeln!(session.out, "{shown} is written: {events} events of {file} as {}{count}", args.to)?;
+        writeln!(
+            session.out,
+            "{shown} is written: {events} events of {file} as {}{count}",
+            args.to
+        )?;
     }
     Ok(())
 }
 
 /// Returns the number of written files.
-fn write_history_files(history: History, args: &ExportArguments, interrupt: &Interrupt) -> Result<usize> {
-    let describe = |error| CommandError::Input(format!("cannot write `{}`: {error}", args.output.display()));
+fn write_history_files(
+    history: History,
+    args: &ExportArguments,
+    interrupt: &Interrupt,
+) -> Result<usize> {
+    let describe =
+        |error| CommandError::Input(format!("cannot write `{}`: {error}", args.output.display()));
     // The new file replaces the target of a symbolic link, not the link itself.
     let path = fs::canonicalize(&args.output).or_else(|_| std::path::absolute(&args.output));
     let mut folder = path.map_err(describe)?;
     let files: Vec<(String, History)> = if args.has_output_file_per_key() {
         let (keys, events): (Vec<_>, Vec<_>) = split_history_by_key(&history).into_iter().unzip();
-        let names = create_file_names_of_keys(&keys).into_iter().map(|name| format!("{name}.{}", args.to));
-        names.zip(events.iter().map(|events| history.copy_selected_events(events))).collect()
+        let names = create_file_names_of_keys(&keys)
+            .into_iter()
+            .map(|name| format!("{name}.{}", args.to));
+        names
+            .zip(
+                events
+                    .iter()
+                    .map(|events| history.copy_selected_events(events)),
+            )
+            .collect()
     } else {
-        let name = folder.file_name().and_then(OsStr::to_str).map(str::to_owned);
+        let name = folder
+            .file_name()
+            .and_then(OsStr::to_str)
+            .map(str::to_owned);
         let is_device = fs::metadata(&folder).is_ok_and(|metadata| !metadata.is_file());
         let Some(name) = name.filter(|_| !is_device) else {
             // A temporary file cannot replace a device or a pipe.
-            let saved = File::create(&folder).and_then(|mut out| write_history(&history, args.to, &mut out));
+            let saved = File::create(&folder)
+                .and_then(|mut out| write_history(&history, args.to, &mut out));
             return saved.map(|()| 1).map_err(describe);
         };
         folder.pop();
@@ -100,7 +127,9 @@ fn write_history_files(history: History, args: &ExportArguments, interrupt: &Int
     let describe = |error: FileError| describe(error.error);
     let mut draft = FileBatch::new(&folder).map_err(describe)?;
     for (name, history) in &files {
-        draft.write(name, |file| write_history(history, args.to, file)).map_err(describe)?;
+        draft
+            .write(name, |file| write_history(history, args.to, file))
+            .map_err(describe)?;
         if interrupt.is_interrupted() {
             return Err(CommandError::Interrupted);
         }
@@ -119,8 +148,13 @@ impl ExportArguments {
     }
 
     fn read_history(&self) -> Result<History> {
-        let needs_keys = self.to == Format::Edn || self.key.is_some() || self.has_output_file_per_key();
-        let keys = if needs_keys { KeyDetection::Recognised } else { KeyDetection::Plain };
+        let needs_keys =
+            self.to == Format::Edn || self.key.is_some() || self.has_output_file_per_key();
+        let keys = if needs_keys {
+            KeyDetection::Recognised
+        } else {
+            KeyDetection::Plain
+        };
         let (history, file) = (self.history.read(keys)?, &self.history.file);
         if let Some(wanted) = &self.key {
             let parts = split_history_by_key(&history);
@@ -130,22 +164,32 @@ impl ExportArguments {
             let names: Vec<&str> = parts.iter().map(|(name, _)| name.as_str()).collect();
             let guess = format_name_suggestion(find_similar_name(wanted, &names));
             let (listed, others) = names.split_at(names.len().min(10));
-            let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+            let more = if others.is_empty() {
+                String::new()
+            } else {
+                format!(" and {} more", others.len())
+            };
             let expected = match listed {
                 [] => "it has no events".to_owned(),
                 _ => format!("expected one of {}{more}", listed.join(", ")),
             };
-            return Err(CommandError::Input(format!("{file} has no key `{wanted}`: {expected}{guess}")));
+            return Err(CommandError::Input(format!(
+                "{file} has no key `{wanted}`: {expected}{guess}"
+            )));
         }
         // A history of Porcupine's key-value store is exported to a single file with all keys.
-        let is_store = |event: &Event| matches!(event.f, Function::Get | Function::Put | Function::Append);
-        if self.to != Format::Edn || self.has_output_file_per_key() || history.events.iter().all(is_store) {
+        let is_store =
+            |event: &Event| matches!(event.f, Function::Get | Function::Put | Function::Append);
+        if self.to != Format::Edn
+            || self.has_output_file_per_key()
+            || history.events.iter().all(is_store)
+        {
             return Ok(history);
         }
         match &split_history_by_key(&history)[..] {
             parts @ [(first, _), _, ..] => Err(CommandError::Input(format!(
-                "{file} has operations on {} keys, but Knossos takes an EDN file for the history of one \
-                 object: `{}` writes one key, and `-o FOLDER/` writes a file for each key",
+                "{file} has operations on {} keys, but Knossos takes an EDN file for the history \
+                 of one object: `{}` writes one key, and `-o FOLDER/` writes a file for each key",
                 parts.len(),
                 format_command_line_option("--key", first).trim_start()
             ))),
@@ -159,10 +203,17 @@ fn split_history_by_key(history: &History) -> Vec<(String, Vec<usize>)> {
     let (mut places, mut pending) = (HashTable::new(), HashTable::new());
     for (index, event) in history.events.iter().enumerate() {
         // A completion may omit the key of its invocation.
-        let invoked = if event.kind == Kind::Invoke { None } else { pending.remove(&event.process) };
+        let invoked = if event.kind == Kind::Invoke {
+            None
+        } else {
+            pending.remove(&event.process)
+        };
         let place = invoked.unwrap_or_else(|| {
             *places.get_or_insert_with(event.key.clone(), || {
-                let name = event.key.as_ref().map_or("no-key".to_owned(), Value::to_json_key);
+                let name = event
+                    .key
+                    .as_ref()
+                    .map_or("no-key".to_owned(), Value::to_json_key);
                 parts.push((name, Vec::new()));
                 parts.len() - 1
             })
@@ -181,7 +232,11 @@ fn has_ambiguous_lock_owner(history: &History) -> bool {
         Kind::Info => !unanswered.insert(event.process),
         _ => unanswered.contains(&event.process),
     });
-    continues && history.events.iter().any(|event| event.f.name() == "release")
+    continues
+        && history
+            .events
+            .iter()
+            .any(|event| event.f.name() == "release")
 }
 
 /// File names are unique even if the file system ignores case.
@@ -191,18 +246,35 @@ fn create_file_names_of_keys(keys: &[String]) -> Vec<String> {
     let file_name = |key: &String| {
         let mut base = String::new();
         for c in key.chars().take(MAX_LENGTH) {
-            let is_plain = c.is_alphanumeric() || "-_".contains(c) || (c == '.' && !base.is_empty());
-            if is_plain { base.push(c) } else { base += &format!("%{:02X}", u32::from(c)) }
+            let is_plain =
+                c.is_alphanumeric() || "-_".contains(c) || (c == '.' && !base.is_empty());
+            if is_plain {
+                base.push(c)
+            } else {
+                base += &format!("%{:02X}", u32::from(c))
+            }
         }
-        let base = if base.is_empty() { "empty".to_owned() } else { base };
-        let mut names = [base.clone()].into_iter().chain((2..).map(|number| format!("{base}-{number}")));
-        names.find(|name| taken.insert(name.to_lowercase(), ()).is_none()).expect("one of the names is free")
+        let base = if base.is_empty() {
+            "empty".to_owned()
+        } else {
+            base
+        };
+        let mut names = [base.clone()]
+            .into_iter()
+            .chain((2..).map(|number| format!("{base}-{number}")));
+        names
+            .find(|name| taken.insert(name.to_lowercase(), ()).is_none())
+            .expect("one of the names is free")
     };
     keys.iter().map(file_name).collect()
 }
 
 fn write_history(history: &History, format: Format, out: &mut impl Write) -> io::Result<()> {
-    if format == Format::Edn { write_edn_for_checkers(history, out) } else { write_jsonl(history, out) }
+    if format == Format::Edn {
+        write_edn_for_checkers(history, out)
+    } else {
+        write_jsonl(history, out)
+    }
 }
 
 #[cfg(test)]
@@ -212,9 +284,14 @@ mod tests {
     #[test]
     fn file_names_of_keys_are_unique_and_stay_in_their_folder() {
         let keys = ["x", "X", "x-2", "../x", ".", "", "a/b", "é", "\"7\""].map(str::to_owned);
-        let names = ["x", "X-2", "x-2-2", "%2E.%2Fx", "%2E", "empty", "a%2Fb", "é", "%227%22"];
+        let names = [
+            "x", "X-2", "x-2-2", "%2E.%2Fx", "%2E", "empty", "a%2Fb", "é", "%227%22",
+        ];
         assert_eq!(create_file_names_of_keys(&keys), names);
         let long = "a".repeat(1_000);
-        assert_eq!(create_file_names_of_keys(&[long.clone() + "b", long])[1].len(), 62);
+        assert_eq!(
+            create_file_names_of_keys(&[long.clone() + "b", long])[1].len(),
+            62
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Prints explanations of names, the JSON Schema of scenario files, shell completions and manual pages.
+//! Prints explanations of names, the JSON Schema of scenario files, shell completions and manual
+//! pages.
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, CommandFactory};
@@ -12,7 +13,8 @@ use crate::reference::{Reference, align_columns};
 /// Explain a name from a scenario file or a result
 #[derive(Debug, Args)]
 pub(super) struct ExplainArguments {
-    /// Name, such as network.loss, crash or raft/vote-not-persisted [default: list all scenario keys]
+    /// Name, such as network.loss, crash or raft/vote-not-persisted [default: list all scenario
+    /// keys]
     #[arg(value_name = "NAME")]
     name: Option<String>,
 }
@@ -20,19 +22,27 @@ pub(super) struct ExplainArguments {
 pub(super) fn explain_name(args: &ExplainArguments, session: &mut CommandContext) -> Result<()> {
     let reference = Reference::new(session.protocols.to_vec());
     let Some(name) = &args.name else {
-        return Ok(write!(session.out, "{}", reference.format_overview_of_keys())?);
+        return Ok(write!(
+            session.out,
+            "{}",
+            reference.format_overview_of_keys()
+        )?);
     };
     let topics = reference.find_topics(name);
     let own_models = session.models.iter().filter(|model| model.name == name);
-    let mut texts: Vec<String> =
-        own_models.map(|model| format!("{name}: a model for `atropos check`\n\n  {}\n", model.doc)).collect();
+    let mut texts: Vec<String> = own_models
+        .map(|model| format!("{name}: a model for `atropos check`\n\n  {}\n", model.doc))
+        .collect();
     if topics.is_empty() && texts.is_empty() {
         if let Some(description) = list::find_scenario_description(session.protocols, name) {
             let doc = align_columns(&[vec![description]], 2, 100);
             // Only `compare` accepts a scenario with contestants.
             let is_single = scenario_file::load_scenario(session.protocols, name, &[]).is_ok();
             let command = if is_single { "run" } else { "compare" };
-            writeln!(session.out, "{name}: a scenario\n\n{doc}\n  use  atropos {command} {name}")?;
+            writeln!(
+                session.out,
+                "{name}: a scenario\n\n{doc}\n  use  atropos {command} {name}"
+            )?;
             return Ok(());
         }
         let guess = format_name_suggestion(reference.find_similar_name(name));
@@ -61,14 +71,23 @@ pub(super) struct CompletionArguments {
     shell: Shell,
 }
 
-pub(super) fn print_shell_completion(args: &CompletionArguments, session: &mut CommandContext) -> Result<()> {
-    let protocols = PossibleValuesParser::new(session.protocols.iter().map(|protocol| protocol.name));
+pub(super) fn print_shell_completion(
+    args: &CompletionArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
+    let protocols =
+        PossibleValuesParser::new(session.protocols.iter().map(|protocol| protocol.name));
     let own_models = session.models.iter().map(|model| model.name);
     let models = PossibleValuesParser::new(ModelName::NAMES.into_iter().chain(own_models));
-    // The lists of names are only for shell completions, because each command reports unknown names itself.
+    // The lists of names are only for shell completions, because each command reports unknown names
+    // itself.
     let mut command = super::CommandLineArguments::command()
-        .mut_subcommand("new", |new| new.mut_arg("protocol", |arg| arg.value_parser(protocols)))
-        .mut_subcommand("check", |check| check.mut_arg("model", |arg| arg.value_parser(models)));
+        .mut_subcommand("new", |new| {
+            new.mut_arg("protocol", |arg| arg.value_parser(protocols))
+        })
+        .mut_subcommand("check", |check| {
+            check.mut_arg("model", |arg| arg.value_parser(models))
+        });
     // `clap_complete` panics if it writes to a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut command, "atropos", &mut script);
@@ -87,22 +106,39 @@ pub(super) struct ManualPageArguments {
     command: Option<String>,
 }
 
-pub(super) fn print_manual_page(args: &ManualPageArguments, session: &mut CommandContext) -> Result<()> {
+pub(super) fn print_manual_page(
+    args: &ManualPageArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
     let mut page = super::CommandLineArguments::command();
     // `Command::build` gives subcommands their full names, such as `atropos run`.
     page.build();
     if let Some(name) = &args.command {
         let Some(command) = page.find_subcommand(name) else {
-            let names: Vec<&str> = page.get_subcommands().map(clap::Command::get_name).collect();
-            return Err(CommandError::create_unknown_argument_error("command", name, &names));
+            let names: Vec<&str> = page
+                .get_subcommands()
+                .map(clap::Command::get_name)
+                .collect();
+            return Err(CommandError::create_unknown_argument_error(
+                "command", name, &names,
+            ));
         };
-        let own_help = command.get_after_help().map_or(String::new(), |help| format!("{help}\n\n"));
+        let own_help = command
+            .get_after_help()
+            .map_or(String::new(), |help| format!("{help}\n\n"));
         page = command.clone().after_help(own_help + EXIT_CODES);
     }
-    let title = page.get_display_name().unwrap_or(page.get_name()).replace(' ', "-");
+    let title = page
+        .get_display_name()
+        .unwrap_or(page.get_name())
+        .replace(' ', "-");
     let source = format!("atropos {}", env!("CARGO_PKG_VERSION"));
     let mut roff = Vec::new();
     // The date is constant, so that two builds of the same source are identical.
-    clap_mangen::Man::new(page).title(title).date("2026-12-21").source(source).render(&mut roff)?;
+    clap_mangen::Man::new(page)
+        .title(title)
+        .date("2026-12-21")
+        .source(source)
+        .render(&mut roff)?;
     Ok(session.out.write_all(&roff)?)
 }

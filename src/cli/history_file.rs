@@ -11,8 +11,8 @@ use super::{CommandError, Result};
 use crate::base::{SimDuration, decode_text};
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
-    Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation, JsonLines,
-    KeyDetection, Kind, ReaderConfig, read_history_with_config, shorten_text,
+    Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation,
+    JsonLines, KeyDetection, Kind, ReaderConfig, read_history_with_config, shorten_text,
 };
 use crate::report::summary_line::pluralize;
 
@@ -49,7 +49,10 @@ impl HistoryFile {
             (_, true) => KeyDetection::Plain,
             _ => keys,
         };
-        let reading = ReaderConfig { keys, by_time: self.by_time };
+        let reading = ReaderConfig {
+            keys,
+            by_time: self.by_time,
+        };
         let unreadable = |error| format!("cannot read the history `{}`: {error}", self.file);
         let invalid = |error: HistoryError| self.describe_history_error(&error);
         let mut source: Box<dyn Read> = match &*self.file {
@@ -57,16 +60,27 @@ impl HistoryFile {
             file => Box::new(File::open(file).map_err(unreadable)?),
         };
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
-        source.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut bytes).map_err(unreadable)?;
+        source
+            .by_ref()
+            .take(BLOCK_BYTES as u64)
+            .read_to_end(&mut bytes)
+            .map_err(unreadable)?;
         let has_old_line_ends = bytes.contains(&b'\r') && !bytes.contains(&b'\n');
         if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") || has_old_line_ends {
             source.read_to_end(&mut bytes).map_err(unreadable)?;
-            // PowerShell writes redirected output as UTF-16. Classic Mac OS ends lines with a carriage return.
-            bytes = decode_text(&bytes).map_err(|why| format!("{}: {why}", self.file))?.into_bytes();
+            // PowerShell writes redirected output as UTF-16. Classic Mac OS ends lines with a
+            // carriage return.
+            bytes = decode_text(&bytes)
+                .map_err(|why| format!("{}: {why}", self.file))?
+                .into_bytes();
         }
         let extension = || Path::new(&self.file).extension()?.to_str();
         let by_extension = || extension().and_then(Format::from_file_extension);
-        let format = self.format.or_else(|| Format::detect(&bytes)).or_else(by_extension).unwrap_or_default();
+        let format = self
+            .format
+            .or_else(|| Format::detect(&bytes))
+            .or_else(by_extension)
+            .unwrap_or_default();
         if format != Format::Jsonl {
             source.read_to_end(&mut bytes).map_err(unreadable)?;
             return read_history_with_config(&bytes, Some(format), reading).map_err(invalid);
@@ -76,46 +90,85 @@ impl HistoryFile {
         while !bytes.is_empty() {
             lines.push(&bytes).map_err(invalid)?;
             bytes.clear();
-            source.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut bytes).map_err(unreadable)?;
+            source
+                .by_ref()
+                .take(BLOCK_BYTES as u64)
+                .read_to_end(&mut bytes)
+                .map_err(unreadable)?;
         }
         lines.finish().map_err(invalid)
     }
 
     pub(super) fn describe_history_error(&self, error: &HistoryError) -> CommandError {
-        let column = error.column.map_or(String::new(), |column| format!(":{column}"));
-        let end = error.message.char_indices().nth(MAX_MESSAGE_LENGTH).map(|(end, _)| end);
-        let message = end.map_or(error.message.clone(), |end| format!("{}…", &error.message[..end]));
+        let column = error
+            .column
+            .map_or(String::new(), |column| format!(":{column}"));
+        let end = error
+            .message
+            .char_indices()
+            .nth(MAX_MESSAGE_LENGTH)
+            .map(|(end, _)| end);
+        let message = end.map_or(error.message.clone(), |end| {
+            format!("{}…", &error.message[..end])
+        });
         CommandError::Input(format!("{}:{}{column}: {message}", self.file, error.line))
     }
 
     pub(super) fn list_parser_assumptions(&self, history: &History) -> Vec<String> {
         let remarks = history.file_warnings();
         let recognised_keys = remarks.has_recognised_keys.then_some(
-            "values are read as [key value], as Jepsen's independent tests write them; --no-independent \
-             reads them as they are",
+            "values are read as [key value], as Jepsen's independent tests write them; \
+             --no-independent reads them as they are",
         );
-        let possible_keys = (!remarks.has_recognised_keys && may_contain_key_value_pairs(&history.events))
-            .then_some("every value is a pair: if its first part is a key, add --independent");
-        let unit = remarks.time_unit.map(|unit| format!("times have fractions and are read as {unit}"));
-        let decreasing_times = history.find_decreasing_times().filter(|_| !self.by_time).map(|found| {
-            let place = history.file_positions().locate_event(found.first);
-            let max = SimDuration::from_ns(found.largest_ns);
-            let times = if found.count == 1 { "once".to_owned() } else { format!("{} times", found.count) };
-            format!(
-                "times go backwards {times}, first in {place}, by up to {max}: events are checked in \
-                 file order; --by-time sorts them"
-            )
-        });
+        let possible_keys = (!remarks.has_recognised_keys
+            && may_contain_key_value_pairs(&history.events))
+        .then_some("every value is a pair: if its first part is a key, add --independent");
+        let unit = remarks
+            .time_unit
+            .map(|unit| format!("times have fractions and are read as {unit}"));
+        let decreasing_times = history
+            .find_decreasing_times()
+            .filter(|_| !self.by_time)
+            .map(|found| {
+                let place = history.file_positions().locate_event(found.first);
+                let max = SimDuration::from_ns(found.largest_ns);
+                let times = if found.count == 1 {
+                    "once".to_owned()
+                } else {
+                    format!("{} times", found.count)
+                };
+                format!(
+                    "times go backwards {times}, first in {place}, by up to {max}: events are \
+                 checked in file order; --by-time sorts them"
+                )
+            });
         let keys = recognised_keys.or(possible_keys).map(str::to_owned);
-        let fields = [describe_ignored_fields(remarks), describe_error_fields(remarks)];
-        let all = [describe_ignored_events(history), keys, unit, decreasing_times].into_iter().chain(fields);
+        let fields = [
+            describe_ignored_fields(remarks),
+            describe_error_fields(remarks),
+        ];
+        let all = [
+            describe_ignored_events(history),
+            keys,
+            unit,
+            decreasing_times,
+        ]
+        .into_iter()
+        .chain(fields);
         all.flatten().collect()
     }
 }
 
 fn describe_ignored_fields(remarks: &FormatAssumptions) -> Option<String> {
-    let names = remarks.ignored_fields.iter().map(|name| format!("`{}`", shorten_text(name)));
-    let noun = if remarks.ignored_fields.len() == 1 { "field" } else { "fields" };
+    let names = remarks
+        .ignored_fields
+        .iter()
+        .map(|name| format!("`{}`", shorten_text(name)));
+    let noun = if remarks.ignored_fields.len() == 1 {
+        "field"
+    } else {
+        "fields"
+    };
     join_first_items(names.collect(), ", ").map(|names| format!("ignored the {noun} {names}"))
 }
 
@@ -126,7 +179,10 @@ fn describe_error_fields(remarks: &FormatAssumptions) -> Option<String> {
             Kind::Ok => "a read of nil",
             Kind::Info | Kind::Invoke => "info (unknown outcome)",
         };
-        format!("`{error}` is read as {meaning} in {}", pluralize(*count, "operation", "operations"))
+        format!(
+            "`{error}` is read as {meaning} in {}",
+            pluralize(*count, "operation", "operations")
+        )
     });
     join_first_items(errors.collect(), "; ")
 }
@@ -145,20 +201,36 @@ fn describe_ignored_events(history: &History) -> Option<String> {
     let ignored = &history.file_warnings().ignored;
     let events: usize = ignored.iter().map(|(_, events)| events).sum();
     let listed = ignored.iter().take(MAX_LISTED_PROCESSES);
-    let names: Vec<String> = listed.map(|(name, _)| format!("`{}`", shorten_text(name))).collect();
+    let names: Vec<String> = listed
+        .map(|(name, _)| format!("`{}`", shorten_text(name)))
+        .collect();
     let others = ignored.len() - names.len();
-    let more = if others > 0 { format!(" and {others} more") } else { String::new() };
-    let (names, events) = (names.join(", ") + &more, pluralize(events as u64, "event", "events"));
+    let more = if others > 0 {
+        format!(" and {others} more")
+    } else {
+        String::new()
+    };
+    let (names, events) = (
+        names.join(", ") + &more,
+        pluralize(events as u64, "event", "events"),
+    );
     match ignored.len() {
         0 => None,
-        1 => Some(format!("ignored {events} of process {names}, which invokes no operation of any model")),
-        _ => Some(format!("ignored {events} of processes {names}, which invoke no operation of any model")),
+        1 => Some(format!(
+            "ignored {events} of process {names}, which invokes no operation of any model"
+        )),
+        _ => Some(format!(
+            "ignored {events} of processes {names}, which invoke no operation of any model"
+        )),
     }
 }
 
 /// The value `[1, 2]` can be a key with a value, or a pair without a key.
 fn may_contain_key_value_pairs(events: &[Event]) -> bool {
-    let mut invocations = events.iter().filter(|event| event.kind == Kind::Invoke).peekable();
+    let mut invocations = events
+        .iter()
+        .filter(|event| event.kind == Kind::Invoke)
+        .peekable();
     invocations.peek().is_some()
         && invocations.all(|event| {
             let may_be = matches!(event.f.name(), "cas" | "write" | "put" | "add" | "enqueue");
@@ -166,13 +238,24 @@ fn may_contain_key_value_pairs(events: &[Event]) -> bool {
         })
 }
 
-pub(super) fn suggest_models(mut error: HistoryError, history: &History, model: ModelName) -> HistoryError {
+pub(super) fn suggest_models(
+    mut error: HistoryError,
+    history: &History,
+    model: ModelName,
+) -> HistoryError {
     let names = history.events.iter().map(|event| event.f.name());
-    let supports_all = |model: &ModelName| names.clone().all(|f| model.list_operation_names().contains(&f));
+    let supports_all = |model: &ModelName| {
+        names
+            .clone()
+            .all(|f| model.list_operation_names().contains(&f))
+    };
     let models = ModelName::ALL.iter().filter(|model| supports_all(model));
     let options: Vec<String> = models.map(|model| format!("--model {model}")).collect();
     if !supports_all(&model) && !options.is_empty() {
-        error.message += &format!("; all functions of this history are those of {}", options.join(" or "));
+        error.message += &format!(
+            "; all functions of this history are those of {}",
+            options.join(" or ")
+        );
     }
     error
 }
@@ -183,18 +266,26 @@ pub(super) fn suggest_initial_value(
     operations: &[HistoryOperation],
     Specification { model, initial, .. }: &Specification,
 ) -> Option<String> {
-    let has_values = matches!(model, ModelName::Register | ModelName::CasRegister | ModelName::Kv);
+    let has_values = matches!(
+        model,
+        ModelName::Register | ModelName::CasRegister | ModelName::Kv
+    );
     if !has_values || !initial.is_nil() {
         return None;
     }
-    let impossible = operations.iter().find(|operation| operation.returned == Some(first.index))?;
+    let impossible = operations
+        .iter()
+        .find(|operation| operation.returned == Some(first.index))?;
     let value = match impossible.f.name() {
         "read" | "get" => &impossible.output,
         "cas" => impossible.input.as_pair()?.0,
         _ => return None,
     };
-    let earlier = operations.iter().take_while(|operation| Some(operation.invoked) < impossible.returned);
-    let mut earlier = earlier.filter(|one| one.key == impossible.key && one.invoked != impossible.invoked);
+    let earlier = operations
+        .iter()
+        .take_while(|operation| Some(operation.invoked) < impossible.returned);
+    let mut earlier =
+        earlier.filter(|one| one.key == impossible.key && one.invoked != impossible.invoked);
     let is_contradiction = |operation: &HistoryOperation| {
         let is_ok = operation.outcome == Completion::Ok;
         if operation.f.is_read() {
@@ -211,5 +302,7 @@ pub(super) fn suggest_initial_value(
     }
     let shown = value.to_short_text();
     let quoted = quote_for_shell(&shown);
-    Some(format!("{shown} is read before any write: if it is the initial value, add --initial {quoted}"))
+    Some(format!(
+        "{shown} is read before any write: if it is the initial value, add --initial {quoted}"
+    ))
 }

@@ -29,31 +29,53 @@ impl ValueEnum for NameCategory {
     }
 
     fn to_possible_value(&self) -> Option<PossibleValue> {
-        Some(PossibleValue::new(self.heading()).alias(self.name()).help(self.doc()))
+        Some(
+            PossibleValue::new(self.heading())
+                .alias(self.name())
+                .help(self.doc()),
+        )
     }
 }
 
-pub(super) fn print_available_names(args: &ListArguments, session: &mut CommandContext) -> Result<()> {
+pub(super) fn print_available_names(
+    args: &ListArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
     let reference = Reference::new(session.protocols.to_vec());
-    let requested = args.what.map_or(NameCategory::ALL.to_vec(), |what| vec![what]);
+    let requested = args
+        .what
+        .map_or(NameCategory::ALL.to_vec(), |what| vec![what]);
     let mut object = Map::new();
     for (i, what) in requested.into_iter().enumerate() {
         let (objects, rows): (Vec<Value>, Vec<Vec<String>>) = if what == NameCategory::Scenarios {
             let describe = |(name, path)| describe_scenario(session.protocols, name, path);
             find_scenarios().into_iter().map(describe).unzip()
         } else {
-            let line = |(name, doc): (String, String)| (json!({ "name": name, "doc": doc }), vec![name, doc]);
-            let own = session.models.iter().filter(|_| what == NameCategory::Models);
+            let line = |(name, doc): (String, String)| {
+                (json!({ "name": name, "doc": doc }), vec![name, doc])
+            };
+            let own = session
+                .models
+                .iter()
+                .filter(|_| what == NameCategory::Models);
             let own = own.map(|model| (model.name.to_owned(), model.doc.to_owned()));
-            reference.list_names_in_category(what).into_iter().chain(own).map(line).unzip()
+            reference
+                .list_names_in_category(what)
+                .into_iter()
+                .chain(own)
+                .map(line)
+                .unzip()
         };
         if args.json {
             object.insert(what.name().to_owned(), objects.into());
             continue;
         }
         let gap = if i > 0 { "\n" } else { "" };
-        let table =
-            if rows.is_empty() { "  none here\n".to_owned() } else { align_columns(&rows, 2, usize::MAX) };
+        let table = if rows.is_empty() {
+            "  none here\n".to_owned()
+        } else {
+            align_columns(&rows, 2, usize::MAX)
+        };
         write!(session.out, "{gap}{}\n{table}", what.heading())?;
     }
     if args.json {
@@ -74,13 +96,20 @@ fn find_scenarios() -> BTreeMap<String, Option<PathBuf>> {
 }
 
 /// If `path` is `None`, the scenario is shipped with the program.
-fn describe_scenario(specs: &[ProtocolSpec], name: String, path: Option<PathBuf>) -> (Value, Vec<String>) {
+fn describe_scenario(
+    specs: &[ProtocolSpec],
+    name: String,
+    path: Option<PathBuf>,
+) -> (Value, Vec<String>) {
     let file = path.map(|path| path.to_string_lossy().into_owned());
     match scenario_file::read_scenarios_of_argument(specs, file.as_deref().unwrap_or(&name), &[]) {
         Ok(all) => {
             let description = all.into_iter().find_map(|(_, one)| one.description);
             let doc = escape_for_terminal(&description.unwrap_or_default());
-            (json!({ "name": name, "file": file, "valid": true, "description": doc }), vec![name, doc])
+            (
+                json!({ "name": name, "file": file, "valid": true, "description": doc }),
+                vec![name, doc],
+            )
         }
         Err(failure) => {
             let (file, problem) = (file.unwrap_or_default(), summarize_scenario_errors(failure));
@@ -94,11 +123,19 @@ fn summarize_scenario_errors(failure: CommandError) -> String {
     match failure {
         CommandError::Scenario(diagnostics) => {
             let problems = diagnostics.problems();
-            let Some((first, others)) = problems.split_first() else { return String::new() };
-            let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
+            let Some((first, others)) = problems.split_first() else {
+                return String::new();
+            };
+            let more = if others.is_empty() {
+                String::new()
+            } else {
+                format!(", and {} more", others.len())
+            };
             format!("line {}: {}{more}", first.line, first.message)
         }
         CommandError::Input(message) => message,
-        CommandError::File(_) | CommandError::ClosedPipe | CommandError::Interrupted => String::new(),
+        CommandError::File(_) | CommandError::ClosedPipe | CommandError::Interrupted => {
+            String::new()
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! `atropos merge`: combines the shards of a sweep. If a shard is missing, the verdict cannot be `valid`.
+//! `atropos merge`: combines the shards of a sweep. If a shard is missing, the verdict cannot be
+//! `valid`.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -6,7 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::run_options::RunOptions;
-use super::sweep::{ScenarioSweep, ShardFile, ShardHeader, StopReason, SweepPlan, SweepScenario, SweepTable};
+use super::sweep::{
+    ScenarioSweep, ShardFile, ShardHeader, StopReason, SweepPlan, SweepScenario, SweepTable,
+};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
 use crate::report::palette::{WARNING, style_text};
 use crate::sweep::Record;
@@ -18,7 +21,8 @@ Examples:
   atropos merge results
   atropos merge results/raft/storm --out merged")]
 pub(super) struct MergeArguments {
-    /// Folder to search for shards, including subfolders. All shards of a scenario must come from one sweep
+    /// Folder to search for shards, including subfolders. All shards of a scenario must come from
+    /// one sweep
     #[arg(value_name = "DIR")]
     folder: PathBuf,
     /// Print one JSON object for each scenario
@@ -36,19 +40,27 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
     let paths = scenario_file::find_files_by_extension(&args.folder, "shard")?;
     if paths.is_empty() {
         let folder = args.folder.display();
-        return Err(format!("`{folder}` contains no shards; `atropos sweep --shard K/N` creates them").into());
+        return Err(format!(
+            "`{folder}` contains no shards; `atropos sweep --shard K/N` creates them"
+        )
+        .into());
     }
     session.exit_code = ExitCode::Success;
     let mut result = Ok(());
     let sweeps = read_shard_files(&paths)?;
-    // From here on there are `.partial` files, which the default effect of a signal would leave behind.
+    // From here on there are `.partial` files, which the default effect of a signal would leave
+    // behind.
     session.interrupt.listen_for_signals()?;
     for (merged, shards) in sweeps.iter().enumerate() {
         match merge_shards_of_sweep(args, shards, sweeps.len() > 1, session) {
             // If stdout is closed, the tables of the remaining sweeps are still written.
             Err(CommandError::ClosedPipe) => result = Err(CommandError::ClosedPipe),
             Err(CommandError::Interrupted) if merged > 0 => {
-                let _ = writeln!(session.err, "interrupted after {merged} of {} scenarios", sweeps.len());
+                let _ = writeln!(
+                    session.err,
+                    "interrupted after {merged} of {} scenarios",
+                    sweeps.len()
+                );
                 session.exit_code = ExitCode::Interrupted;
                 break;
             }
@@ -65,7 +77,8 @@ fn read_shard_files(paths: &BTreeSet<PathBuf>) -> Result<Vec<Vec<ShardFile>>> {
         let shard = ShardFile::read_shard(path)?;
         let scenario = &shard.header.scenario;
         let is_beside = |other: &ShardFile| Path::new(&other.path).parent() == path.parent();
-        let is_own = |sweep: &Vec<ShardFile>| sweep[0].header.scenario == *scenario || is_beside(&sweep[0]);
+        let is_own =
+            |sweep: &Vec<ShardFile>| sweep[0].header.scenario == *scenario || is_beside(&sweep[0]);
         let Some(sweep) = sweeps.iter_mut().find(|sweep| is_own(sweep)) else {
             sweeps.push(vec![shard]);
             continue;
@@ -75,12 +88,15 @@ fn read_shard_files(paths: &BTreeSet<PathBuf>) -> Result<Vec<Vec<ShardFile>>> {
             return Err(CommandError::Input(match is_beside(&sweep[0]) {
                 true => format!("{files} have different {what}: they are not shards of one sweep"),
                 false => format!(
-                    "{files} are shards of two sweeps of {scenario} with different {what}: one table would \
-                     replace the other\nmerge each folder separately, with its own `--out`"
+                    "{files} are shards of two sweeps of {scenario} with different {what}: one \
+                     table would replace the other\n\
+                     merge each folder separately, with its own `--out`"
                 ),
             }));
         }
-        match sweep.binary_search_by_key(&shard.header.shard.index, |other| other.header.shard.index) {
+        match sweep
+            .binary_search_by_key(&shard.header.shard.index, |other| other.header.shard.index)
+        {
             // Two files can contain the same shard. The merge uses the file with more records.
             Ok(place) if sweep[place].records.len() < shard.records.len() => sweep[place] = shard,
             Ok(_) => {}
@@ -100,33 +116,60 @@ fn merge_shards_of_sweep(
     let scenario = scenario_file::load_scenario(session.protocols, &header.named, &header.set)?;
     let named = header.named.clone();
     let folder = results_folder::prepare_results_folder(&args.out, &scenario, session);
-    let subject = SweepScenario { named, scenario, folder, regressions: None, why_no_regressions: None };
-    let (set, out, check_determinism) = (header.set.clone(), args.out.clone(), header.check_determinism);
-    let options = RunOptions { set, json: args.json, out, check_determinism, threads: None };
+    let subject = SweepScenario {
+        named,
+        scenario,
+        folder,
+        regressions: None,
+        why_no_regressions: None,
+    };
+    let (set, out, check_determinism) = (
+        header.set.clone(),
+        args.out.clone(),
+        header.check_determinism,
+    );
+    let options = RunOptions {
+        set,
+        json: args.json,
+        out,
+        check_determinism,
+        threads: None,
+    };
     let mut plan = SweepPlan::new(&options, vec![subject], header.seeds, args.require_coverage);
     (plan.has_several_scenarios, plan.is_guided) = (has_several_scenarios, header.is_guided);
     let subject = &plan.scenarios[0];
     let current = ShardHeader::new(&plan, subject, header.shard, header.seeds);
     if header.find_different_header_field(&current).is_some() {
         let (scenario, shard) = (&header.named, &shards[0].path);
-        let change = format!("the scenario `{scenario}` has changed since the shard `{shard}` was written");
+        let change =
+            format!("the scenario `{scenario}` has changed since the shard `{shard}` was written");
         return Err(format!("{change}: run the shards again").into());
     }
     let missing = describe_missing_shards(shards);
     let is_complete = missing.is_empty();
     let mut sweep = ScenarioSweep::new(&plan, subject, session.verbose);
-    sweep.table = is_complete.then(|| SweepTable::new(&plan, subject)).transpose()?;
+    sweep.table = is_complete
+        .then(|| SweepTable::new(&plan, subject))
+        .transpose()?;
     sweep.stop_reason = (!is_complete).then_some(StopReason::ShardsMissing);
 
-    let regressions = list_regressions_without_row(shards).into_iter().map(|record| (record, true));
-    let rows = shards.iter().flat_map(|shard| &shard.records).map(|record| (record, false));
+    let regressions = list_regressions_without_row(shards)
+        .into_iter()
+        .map(|record| (record, true));
+    let rows = shards
+        .iter()
+        .flat_map(|shard| &shard.records)
+        .map(|record| (record, false));
     let mut runs = Vec::new();
     for (record, is_regression) in regressions.chain(rows) {
         if session.interrupt.is_interrupted() {
             return Err(CommandError::Interrupted);
         }
-        let similar =
-            if is_regression { sweep.add_regression_run(record, false) } else { sweep.add_run(record) };
+        let similar = if is_regression {
+            sweep.add_regression_run(record, false)
+        } else {
+            sweep.add_run(record)
+        };
         sweep.add_table_row(record, is_regression)?;
         runs.push((record, is_regression, similar));
     }
@@ -138,23 +181,28 @@ fn merge_shards_of_sweep(
         if session.interrupt.is_interrupted() {
             break;
         }
-        printed =
-            printed.and_then(|()| sweep.print_run_result(record, None, is_regression, similar, session));
+        printed = printed
+            .and_then(|()| sweep.print_run_result(record, None, is_regression, similar, session));
     }
     if args.json {
         printed = printed.and_then(|()| session.write_json(&sweep.summary()));
     }
     printed = printed.and_then(|()| session.choose_output_stream().write_all(missing.as_bytes()));
-    // `print_report` sets the exit code, so the command calls `print_report` even after a write error.
+    // `print_report` sets the exit code, so the command calls `print_report` even after a write
+    // error.
     Ok(sweep.print_report(None, session).and(printed)?)
 }
 
-/// Shard 0 also runs the failed seeds that faster shards have just added to the regressions file. The report
-/// counts these seeds only as rows, so that it does not depend on the order of the shards.
+/// Shard 0 also runs the failed seeds that faster shards have just added to the regressions file.
+/// The report counts these seeds only as rows, so that it does not depend on the order of the
+/// shards.
 fn list_regressions_without_row(shards: &[ShardFile]) -> Vec<&Record> {
-    let mut regressions: Vec<&Record> = shards.iter().flat_map(|shard| &shard.regressions).collect();
+    let mut regressions: Vec<&Record> =
+        shards.iter().flat_map(|shard| &shard.regressions).collect();
     for row in shards.iter().flat_map(|shard| &shard.records) {
-        regressions.retain(|run| run.seed != row.seed || run.forks != row.forks || run.ending != row.ending);
+        regressions.retain(|run| {
+            run.seed != row.seed || run.forks != row.forks || run.ending != row.ending
+        });
     }
     regressions
 }
@@ -165,10 +213,19 @@ fn describe_missing_shards(shards: &[ShardFile]) -> String {
     let describe = |index| match shards.next_if(|shard| shard.header.shard.index == index) {
         None => Some(format!("missing  shard {index}/{of}")),
         Some(shard) if shard.has_all_seeds() => None,
-        Some(ShardFile { records, expected_records, .. }) => {
+        Some(ShardFile {
+            records,
+            expected_records,
+            ..
+        }) => {
             let progress = format!("{} of {expected_records} seeds", records.len());
-            Some(format!("missing  shard {index}/{of}: interrupted after {progress}"))
+            Some(format!(
+                "missing  shard {index}/{of}: interrupted after {progress}"
+            ))
         }
     };
-    (0..of).filter_map(describe).map(|line| style_text(WARNING, line) + "\n").collect()
+    (0..of)
+        .filter_map(describe)
+        .map(|line| style_text(WARNING, line) + "\n")
+        .collect()
 }

@@ -62,8 +62,8 @@ Exit codes:
   4  a replay or a second run differed from the first run
   130  interrupted by Ctrl-C; after SIGTERM it is 143";
 
-/// Simulate distributed systems under faults and check the histories of their clients. Runs with the same seed are
-/// identical.
+/// Simulate distributed systems under faults and check the histories of their clients. Runs with
+/// the same seed are identical.
 #[derive(Debug, Parser)]
 #[command(name = "atropos", version = format_version(), max_term_width = 100, arg_required_else_help = true)]
 #[command(after_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]
@@ -96,7 +96,11 @@ enum Command {
 }
 
 fn format_version() -> &'static str {
-    format!("{} (digest scheme {DIGEST_SCHEME})", env!("CARGO_PKG_VERSION")).leak()
+    format!(
+        "{} (digest scheme {DIGEST_SCHEME})",
+        env!("CARGO_PKG_VERSION")
+    )
+    .leak()
 }
 
 /// Runs the command-line program with the protocols that are part of atropos.
@@ -106,8 +110,8 @@ pub fn main() -> ExitCode {
 
 /// Runs the command-line program with the protocols of `registry`.
 ///
-/// After SIGINT or SIGTERM, a command removes its temporary files. The process then ends itself with the same
-/// signal, so that a calling shell script stops, too.
+/// After SIGINT or SIGTERM, a command removes its temporary files. The process then ends itself
+/// with the same signal, so that a calling shell script stops, too.
 pub fn run(registry: &Registry) -> ExitCode {
     output::apply_color_option(std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
     let args = match CommandLineArguments::try_parse() {
@@ -130,7 +134,9 @@ pub fn run(registry: &Registry) -> ExitCode {
         verbose: args.appearance.verbose && !args.appearance.quiet,
         interrupt: Interrupt::create_interrupt_for_signals(),
     };
-    let code = match execute_command(&args.command, &mut session).and_then(|()| Ok(session.out.flush()?)) {
+    let code = match execute_command(&args.command, &mut session)
+        .and_then(|()| Ok(session.out.flush()?))
+    {
         Ok(()) => session.exit_code,
         Err(failure) => failure.write_error_message(session.err, session.exit_code),
     };
@@ -155,7 +161,11 @@ struct CommandContext<'a> {
 
 impl CommandContext<'_> {
     fn choose_output_stream(&mut self) -> &mut dyn Write {
-        if self.is_for_program { self.err } else { self.out }
+        if self.is_for_program {
+            self.err
+        } else {
+            self.out
+        }
     }
 
     fn write_json(&mut self, value: &impl Serialize) -> io::Result<()> {

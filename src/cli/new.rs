@@ -32,17 +32,25 @@ pub(super) struct NewArguments {
     /// Path or git address of atropos, for Cargo.toml [default: the source folder of this program]
     #[arg(long, value_name = "SOURCE", requires = "new_protocol")]
     library: Option<String>,
-    /// New file or folder, or - for stdout [default: named after the protocol or the copied scenario]
+    /// New file or folder, or - for stdout [default: named after the protocol or the copied
+    /// scenario]
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
 }
 
-pub(super) fn create_scenario_or_package(args: &NewArguments, session: &mut CommandContext) -> Result<()> {
+pub(super) fn create_scenario_or_package(
+    args: &NewArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
     if let Some(name) = &args.new_protocol {
         return create_protocol_package(name, args, session);
     }
     let (mut command, program) = ("run", find_program_name());
-    let output = |name: &str| args.output.clone().unwrap_or_else(|| PathBuf::from(format!("{name}.toml")));
+    let output = |name: &str| {
+        args.output
+            .clone()
+            .unwrap_or_else(|| PathBuf::from(format!("{name}.toml")))
+    };
     let (path, text) = if let Some(from) = &args.from {
         let name = from.rsplit(['/', '\\']).next().unwrap_or(from);
         let path = output(name.strip_suffix(".toml").unwrap_or(name));
@@ -54,51 +62,72 @@ pub(super) fn create_scenario_or_package(args: &NewArguments, session: &mut Comm
         (path, text)
     } else {
         let protocol = args.protocol.as_deref().unwrap_or_default();
-        (output(protocol), format_scenario(session.protocols, protocol, args.full, &program)?)
+        (
+            output(protocol),
+            format_scenario(session.protocols, protocol, args.full, &program)?,
+        )
     };
     if path.as_os_str() == "-" {
         return Ok(write!(session.out, "{text}")?);
     }
     let created = File::create_new(&path).and_then(|mut file| {
         // If the disk is full, the incomplete file is removed.
-        file.write_all(text.as_bytes()).inspect_err(|_| drop(fs::remove_file(&path)))
+        file.write_all(text.as_bytes())
+            .inspect_err(|_| drop(fs::remove_file(&path)))
     });
     let argument = escape_for_terminal(&quote_file_name(&path.to_string_lossy()));
     let shown = escape_for_terminal(&path.to_string_lossy());
     created.map_err(|error| match error.kind() {
         io::ErrorKind::AlreadyExists => {
-            format!("`{shown}` already exists and was not changed; `--output FILE` writes to another file")
+            format!(
+                "`{shown}` already exists and was not changed; `--output FILE` writes to another \
+                 file"
+            )
         }
         _ => format!("cannot write `{shown}`: {error}"),
     })?;
-    Ok(writeln!(session.out, "{shown} is written; run it with\n  {program} {command} {argument}")?)
+    Ok(writeln!(
+        session.out,
+        "{shown} is written; run it with\n  {program} {command} {argument}"
+    )?)
 }
 
 /// The comments of the scenario show commands that start with `program`, such as `cargo run --`.
-fn format_scenario(protocols: &[ProtocolSpec], name: &str, full: bool, program: &str) -> Result<String> {
+fn format_scenario(
+    protocols: &[ProtocolSpec],
+    name: &str,
+    full: bool,
+    program: &str,
+) -> Result<String> {
     let reference = Reference::new(protocols.to_vec());
     let text = match reference.protocol(name) {
         Some(protocol) if full => reference.format_scenario_with_all_keys(protocol),
         Some(protocol) => reference.format_starter_scenario(protocol),
         None => {
             let names: Vec<&str> = protocols.iter().map(|protocol| protocol.name).collect();
-            return Err(CommandError::create_unknown_argument_error("protocol", name, &names));
+            return Err(CommandError::create_unknown_argument_error(
+                "protocol", name, &names,
+            ));
         }
     };
     Ok(text.replace("`atropos ", &format!("`{program} ")))
 }
 
 /// Cargo rejects packages that have the name of a library, a folder, a device or a Rust keyword.
-const RESERVED_BY_CARGO: &str = "alloc atropos core proc-macro std test build deps examples incremental aux con nul \
-    prn abstract as async await become box break const continue crate do dyn else enum extern false final fn for gen \
-    if impl in let loop macro match mod move mut override priv pub ref return self static struct super trait true \
-    try type typeof unsafe unsized use virtual where while yield";
+const RESERVED_BY_CARGO: &str = "alloc atropos core proc-macro std test build deps examples \
+     incremental aux con nul prn abstract as async await become box break const continue crate \
+     do dyn else enum extern false final fn for gen if impl in let loop macro match mod move mut \
+     override priv pub ref return self static struct super trait true try type typeof unsafe \
+     unsized use virtual where while yield";
 
 const EXAMPLE: &str = include_str!("../../examples/register.rs");
 
 /// In the files of a new package, the name of the protocol replaces `NAME`.
 const NEW_PROTOCOL: Protocol = Protocol::new("NAME", "", |_, _, _| unreachable!("nothing runs"))
-    .with_bugs(&[BugSwitch { name: "NAME/responds-early", doc: "" }]);
+    .with_bugs(&[BugSwitch {
+        name: "NAME/responds-early",
+        doc: "",
+    }]);
 
 const TEST: &str = r#"
 #[cfg(test)]
@@ -112,11 +141,21 @@ mod tests {
 }
 "#;
 
-fn create_protocol_package(name: &str, args: &NewArguments, session: &mut CommandContext) -> Result<()> {
+fn create_protocol_package(
+    name: &str,
+    args: &NewArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-    let is_valid = name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_allowed);
+    let is_valid =
+        name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_allowed);
     let is_reserved = sections::is_reserved_name(name, session.protocols);
-    if !is_valid || is_reserved || RESERVED_BY_CARGO.split(' ').any(|reserved| reserved == name) {
+    if !is_valid
+        || is_reserved
+        || RESERVED_BY_CARGO
+            .split(' ')
+            .any(|reserved| reserved == name)
+    {
         let why = match is_valid {
             false => "expected small letters, digits and hyphens, such as `my-protocol`",
             true if is_reserved => "scenarios already have a key or section with this name",
@@ -126,28 +165,53 @@ fn create_protocol_package(name: &str, args: &NewArguments, session: &mut Comman
     }
     let folder = args.output.clone().unwrap_or_else(|| PathBuf::from(name));
     if folder.as_os_str() == "-" {
-        return Err("a package needs a folder, so `--output -` is not possible".to_owned().into());
+        return Err("a package needs a folder, so `--output -` is not possible"
+            .to_owned()
+            .into());
     }
-    let library =
-        format_dependency(args.library.as_deref(), env!("CARGO_MANIFEST_DIR"), args.output.is_some())?;
-    let (_, program) = EXAMPLE.split_once("\n\n").expect("the example begins with a comment");
-    let program =
-        program.replace("\"register", "\"NAME").replace("pub(crate) ", "").replace("REGISTER", "PROTOCOL");
-    let about = "The protocol `NAME`. It begins as a register on a primary and its backups: replace `Node` by your protocol.";
+    let library = format_dependency(
+        args.library.as_deref(),
+        env!("CARGO_MANIFEST_DIR"),
+        args.output.is_some(),
+    )?;
+    let (_, program) = EXAMPLE
+        .split_once("\n\n")
+        .expect("the example begins with a comment");
+    let program = program
+        .replace("\"register", "\"NAME")
+        .replace("pub(crate) ", "")
+        .replace("REGISTER", "PROTOCOL");
+    let about = "The protocol `NAME`. It begins as a register on a primary and its backups: \
+         replace `Node` by your protocol.";
     let files = [
-        ("Cargo.toml", include_str!("new_package/manifest.toml").to_owned()),
+        (
+            "Cargo.toml",
+            include_str!("new_package/manifest.toml").to_owned(),
+        ),
         (".gitignore", "/target\n/results\n".to_owned()),
         ("src/main.rs", format!("//! {about}\n\n{program}{TEST}")),
-        // Several packages can share a results folder, so their scenarios must have different names.
-        ("scenarios/NAME.toml", format_scenario(&[NEW_PROTOCOL.spec], "NAME", false, "cargo run --")?),
-        ("scenarios/NAME-swarm.toml", include_str!("new_package/swarm.toml").to_owned()),
+        // Several packages can share a results folder, so their scenarios must have different
+        // names.
+        (
+            "scenarios/NAME.toml",
+            format_scenario(&[NEW_PROTOCOL.spec], "NAME", false, "cargo run --")?,
+        ),
+        (
+            "scenarios/NAME-swarm.toml",
+            include_str!("new_package/swarm.toml").to_owned(),
+        ),
     ];
     let shown = escape_for_terminal(&folder.to_string_lossy());
-    fs::create_dir(&folder).map_err(|error| format!("cannot create the folder `{shown}`: {error}"))?;
+    fs::create_dir(&folder)
+        .map_err(|error| format!("cannot create the folder `{shown}`: {error}"))?;
     for (file, text) in files {
-        let (path, text) = (folder.join(file.replace("NAME", name)), text.replace("NAME", name));
+        let (path, text) = (
+            folder.join(file.replace("NAME", name)),
+            text.replace("NAME", name),
+        );
         let text = text.replace("LIBRARY", &library);
-        let saved = fs::create_dir_all(path.parent().unwrap_or(&folder)).and_then(|_| fs::write(&path, text));
+        let saved = fs::create_dir_all(path.parent().unwrap_or(&folder))
+            .and_then(|_| fs::write(&path, text));
         saved.map_err(|error| {
             // The incomplete package is removed, so that the user can repeat the command.
             drop(fs::remove_dir_all(&folder));
@@ -156,23 +220,33 @@ fn create_protocol_package(name: &str, args: &NewArguments, session: &mut Comman
     }
     let argument = escape_for_terminal(&quote_file_name(&folder.to_string_lossy()));
     let run = format!("cargo run -- run scenarios/{name}.toml");
-    Ok(writeln!(session.out, "{shown} is written; build and run it with\n  cd {argument} && {run}")?)
+    Ok(writeln!(
+        session.out,
+        "{shown} is written; build and run it with\n  cd {argument} && {run}"
+    )?)
 }
 
-/// `library` is a path or a git address. Cargo resolves a relative path from the folder of the new package.
-/// By default, the new package uses atropos from `source`, the folder in which this program was built.
+/// `library` is a path or a git address. Cargo resolves a relative path from the folder of the new
+/// package. By default, the new package uses atropos from `source`, the folder in which this
+/// program was built.
 fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) -> Result<String> {
     let has_manifest_line = |folder: &str, line: &str| {
         let manifest = fs::read_to_string(Path::new(folder).join("Cargo.toml")).unwrap_or_default();
         manifest.lines().any(|other| other.replace(' ', "") == line)
     };
     let version = format!("{:?}", env!("CARGO_PKG_VERSION"));
-    // Cargo may delete downloaded sources, so `Cargo.toml` must not contain the path of a downloaded folder.
+    // Cargo may delete downloaded sources, so `Cargo.toml` must not contain the path of a
+    // downloaded folder.
     let git = find_git_dependency(source);
-    let is_in_registry = Path::new(source).components().any(|part| part.as_os_str() == "registry");
-    let is_usable =
-        git.is_none() && !is_in_registry && has_manifest_line(source, &format!("version={version}"));
-    let Some(library) = library.or(is_usable.then_some(source)) else { return Ok(git.unwrap_or(version)) };
+    let is_in_registry = Path::new(source)
+        .components()
+        .any(|part| part.as_os_str() == "registry");
+    let is_usable = git.is_none()
+        && !is_in_registry
+        && has_manifest_line(source, &format!("version={version}"));
+    let Some(library) = library.or(is_usable.then_some(source)) else {
+        return Ok(git.unwrap_or(version));
+    };
     let address = match library.split_once(':') {
         // Cargo does not accept the address `git@host:owner/name.git`. `C:\atropos` is a path.
         Some((host, path)) if host.len() > 1 && !host.contains('/') && !path.starts_with("//") => {
@@ -184,7 +258,8 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
         return Ok(format!("{{ git = {address:?} }}"));
     }
     if !has_manifest_line(library, "name=\"atropos\"") {
-        let expected = "a folder with the source of atropos nor a git address such as `https://host/atropos`";
+        let expected =
+            "a folder with the source of atropos nor a git address such as `https://host/atropos`";
         return Err(format!("`{}` is neither {expected}", escape_for_terminal(library)).into());
     }
     let path = if Path::new(library).is_relative() && !has_own_folder {
@@ -195,14 +270,20 @@ fn format_dependency(library: Option<&str>, source: &str, has_own_folder: bool) 
     Ok(format!("{{ path = {:?} }}", path.to_string_lossy()))
 }
 
-/// Cargo stores a repository in `git/db/NAME`, and the source of a revision in `git/checkouts/NAME/REVISION`.
+/// Cargo stores a repository in `git/db/NAME`, and the source of a revision in
+/// `git/checkouts/NAME/REVISION`.
 fn find_git_dependency(source: &str) -> Option<String> {
     let source = source.replace('\\', "/");
     let (cargo, checkout) = source.split_once("/git/checkouts/")?;
     let (name, revision) = checkout.split_once('/')?;
     let fetched = fs::read_to_string(format!("{cargo}/git/db/{name}/FETCH_HEAD")).ok()?;
-    let address = fetched.split_whitespace().find(|word| word.contains("://"))?;
-    Some(format!("{{ git = {address:?}, rev = {:?} }}", revision.split('/').next()?))
+    let address = fetched
+        .split_whitespace()
+        .find(|word| word.contains("://"))?;
+    Some(format!(
+        "{{ git = {address:?}, rev = {:?} }}",
+        revision.split('/').next()?
+    ))
 }
 
 #[cfg(test)]
@@ -213,9 +294,11 @@ mod tests {
     fn default_library_is_the_source_folder_of_this_version() {
         let root = std::env::temp_dir().join(format!("atropos-{}-library", std::process::id()));
         let version = env!("CARGO_PKG_VERSION");
-        for (folder, version, is_path) in
-            [("clone", version, true), ("updated", "99.0.0", false), ("registry/src", version, false)]
-        {
+        for (folder, version, is_path) in [
+            ("clone", version, true),
+            ("updated", "99.0.0", false),
+            ("registry/src", version, false),
+        ] {
             let source = root.join(folder);
             fs::create_dir_all(&source).unwrap();
             let manifest = format!("[package]\nname = \"atropos\"\nversion = \"{version}\"\n");
@@ -226,13 +309,21 @@ mod tests {
         // Cargo may delete the source of a program that was installed from a git address.
         let source = root.join("git/checkouts/atropos-1f/62522aa");
         let database = root.join("git/db/atropos-1f");
-        [&source, &database].into_iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
+        [&source, &database]
+            .into_iter()
+            .for_each(|folder| fs::create_dir_all(folder).unwrap());
         fs::copy(root.join("clone/Cargo.toml"), source.join("Cargo.toml")).unwrap();
         let fetched = "62522aaf17201083\t\tbranch 'main' of https://host/owner/atropos.git\n";
         fs::write(database.join("FETCH_HEAD"), fetched).unwrap();
         let format = |library| format_dependency(library, source.to_str().unwrap(), false).unwrap();
-        assert_eq!(format(None), r#"{ git = "https://host/owner/atropos.git", rev = "62522aa" }"#);
-        assert_eq!(format(Some("https://host/fork")), r#"{ git = "https://host/fork" }"#);
+        assert_eq!(
+            format(None),
+            r#"{ git = "https://host/owner/atropos.git", rev = "62522aa" }"#
+        );
+        assert_eq!(
+            format(Some("https://host/fork")),
+            r#"{ git = "https://host/fork" }"#
+        );
         fs::remove_dir_all(&root).unwrap();
         let library = format_dependency(None, root.to_str().unwrap(), false).unwrap();
         assert_eq!(library, format!("\"{version}\""));

@@ -19,9 +19,16 @@ pub(super) struct OutputOptions {
     #[arg(help_heading = "Output")]
     color: clap::ColorChoice,
     /// Print less: only errors, failures and the verdict
-    #[arg(long, short, global = true, conflicts_with = "verbose", help_heading = "Output")]
+    #[arg(
+        long,
+        short,
+        global = true,
+        conflicts_with = "verbose",
+        help_heading = "Output"
+    )]
     pub(super) quiet: bool,
-    /// Print more: all settings and counters with `run` and `replay`, a line for each seed with `sweep`
+    /// Print more: all settings and counters with `run` and `replay`, a line for each seed with
+    /// `sweep`
     #[arg(long, short, global = true, help_heading = "Output")]
     pub(super) verbose: bool,
 }
@@ -29,10 +36,14 @@ pub(super) struct OutputOptions {
 /// clap also prints coloured text, so `--color` must apply before clap parses the arguments.
 pub(super) fn apply_color_option(words: impl Iterator<Item = String>) {
     let words: Vec<String> = words.take_while(|word| word != "--").collect();
-    let mut values = words.iter().enumerate().filter_map(|(i, word)| match word.strip_prefix("--color")? {
-        "" => words.get(i + 1).map(String::as_str),
-        rest => rest.strip_prefix('='),
-    });
+    let mut values =
+        words
+            .iter()
+            .enumerate()
+            .filter_map(|(i, word)| match word.strip_prefix("--color")? {
+                "" => words.get(i + 1).map(String::as_str),
+                rest => rest.strip_prefix('='),
+            });
     match values.next_back() {
         Some("always") => ColorChoice::Always.write_global(),
         Some("never") => ColorChoice::Never.write_global(),
@@ -45,18 +56,25 @@ struct StandardOutput(Box<dyn Write>);
 pub(super) fn open_stdout(is_for_program: bool) -> impl Write {
     let stdout = io::stdout().lock();
     StandardOutput(match is_for_program {
-        true => Box::new(EscapingWriter(AutoStream::always_ansi(stdout), escape_for_json)),
+        true => Box::new(EscapingWriter(
+            AutoStream::always_ansi(stdout),
+            escape_for_json,
+        )),
         false => Box::new(EscapingWriter::for_terminal(AutoStream::auto(stdout))),
     })
 }
 
 impl Write for StandardOutput {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes).map_err(|error| describe_stdout_error(&error))
+        self.0
+            .write(bytes)
+            .map_err(|error| describe_stdout_error(&error))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush().map_err(|error| describe_stdout_error(&error))
+        self.0
+            .flush()
+            .map_err(|error| describe_stdout_error(&error))
     }
 }
 
@@ -64,7 +82,8 @@ fn describe_stdout_error(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("cannot write to stdout: {error}"))
 }
 
-/// Names and values from the user may contain invisible control characters. The function escapes one of them.
+/// Names and values from the user may contain invisible control characters. The function escapes
+/// one of them.
 pub(super) struct EscapingWriter<W>(W, fn(char) -> String);
 
 impl<W> EscapingWriter<W> {
@@ -73,7 +92,8 @@ impl<W> EscapingWriter<W> {
     }
 }
 
-/// JSON, EDN and TOML strings use the same escape sequence, and these characters only occur in strings.
+/// JSON, EDN and TOML strings use the same escape sequence, and these characters only occur in
+/// strings.
 fn escape_for_json(c: char) -> String {
     format!("\\u{:04x}", u32::from(c))
 }
@@ -103,14 +123,24 @@ impl<W: Write> Write for EscapingWriter<W> {
 pub(super) fn print_help_or_usage_error(message: &clap::Error) -> ExitCode {
     let is_error = message.exit_code() != 0;
     let printed = match is_error {
-        true => write!(EscapingWriter::for_terminal(anstream::stderr()), "{}", message.render().ansi()),
+        true => write!(
+            EscapingWriter::for_terminal(anstream::stderr()),
+            "{}",
+            message.render().ansi()
+        ),
         false => message.print().and_then(|()| io::stdout().flush()),
     };
-    let failure = printed.err().filter(|error| is_error || error.kind() != io::ErrorKind::BrokenPipe);
+    let failure = printed
+        .err()
+        .filter(|error| is_error || error.kind() != io::ErrorKind::BrokenPipe);
     if let Some(error) = &failure {
         let _ = writeln!(io::stderr(), "error: {}", describe_stdout_error(error));
     }
-    if is_error || failure.is_some() { ExitCode::Usage } else { ExitCode::Success }
+    if is_error || failure.is_some() {
+        ExitCode::Usage
+    } else {
+        ExitCode::Success
+    }
 }
 
 impl CommandContext<'_> {
@@ -129,7 +159,12 @@ impl CommandContext<'_> {
         let verdict = style_text(code.choose_verdict_color(), verdict);
         writeln!(out, "{}{verdict}", style_text(FAINT, "verdict  "))?;
         if let Some(results) = results.filter(|_| !is_quiet) {
-            writeln!(out, "{}{}", style_text(FAINT, "results  "), results.display())?;
+            writeln!(
+                out,
+                "{}{}",
+                style_text(FAINT, "results  "),
+                results.display()
+            )?;
         }
         if let Some(replay) = replay.filter(|_| !is_quiet || code != ExitCode::Success) {
             writeln!(out, "{}{replay}", style_text(FAINT, "replay   "))?;
@@ -139,8 +174,13 @@ impl CommandContext<'_> {
 }
 
 /// The `bool` in `expected` is true if the run has the expected verdict.
-pub(super) fn format_verdict(verdict: Verdict, expected: Option<(&ExpectedVerdict, bool)>) -> String {
-    let Some((expect, is_met)) = expected else { return verdict.to_string() };
+pub(super) fn format_verdict(
+    verdict: Verdict,
+    expected: Option<(&ExpectedVerdict, bool)>,
+) -> String {
+    let Some((expect, is_met)) = expected else {
+        return verdict.to_string();
+    };
     if is_met {
         return format!("{verdict}, as expected");
     }
@@ -148,7 +188,10 @@ pub(super) fn format_verdict(verdict: Verdict, expected: Option<(&ExpectedVerdic
 }
 
 pub(super) fn describe_expectation(expect: &ExpectedVerdict) -> String {
-    let of = expect.check.as_ref().map_or(String::new(), |check| format!(" of `{check}`"));
+    let of = expect
+        .check
+        .as_ref()
+        .map_or(String::new(), |check| format!(" of `{check}`"));
     format!("{}{of} was expected", expect.verdict)
 }
 
@@ -162,8 +205,15 @@ pub(super) fn format_replay_command(
     violation: Option<SimTime>,
     out: &Path,
 ) -> String {
-    let mut command = format!("{} replay {}", find_program_name(), quote_file_name(scenario));
-    command.extend(set.iter().map(|text| format_command_line_option("--set", text)));
+    let mut command = format!(
+        "{} replay {}",
+        find_program_name(),
+        quote_file_name(scenario)
+    );
+    command.extend(
+        set.iter()
+            .map(|text| format_command_line_option("--set", text)),
+    );
     command += &format!(" --seed {seed}");
     if let Some(violation) = violation.filter(|violation| *violation > REPLAY_BEFORE_VIOLATION) {
         // `Display` rounds the time down, so the replay never starts too late.
@@ -178,11 +228,19 @@ pub(super) fn format_replay_command(
 /// If another program uses atropos as a library, replay commands contain the path of that program.
 pub(super) fn find_program_name() -> String {
     let path = std::env::args().next().unwrap_or_default();
-    let stem = Path::new(&path).file_stem().unwrap_or("atropos".as_ref()).to_string_lossy();
+    let stem = Path::new(&path)
+        .file_stem()
+        .unwrap_or("atropos".as_ref())
+        .to_string_lossy();
     // Cargo adds a hash to the names of test programs.
-    let is_hash = |rest: &str| rest.len() == 16 && rest.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_hash =
+        |rest: &str| rest.len() == 16 && rest.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_atropos = stem == "atropos" || stem.strip_prefix("atropos-").is_some_and(is_hash);
-    if is_atropos { "atropos".to_owned() } else { quote_file_name(&path) }
+    if is_atropos {
+        "atropos".to_owned()
+    } else {
+        quote_file_name(&path)
+    }
 }
 
 pub(super) fn format_command_line_option(name: &str, value: &str) -> String {
@@ -199,7 +257,11 @@ pub(super) fn quote_file_name(name: &str) -> String {
 pub(super) fn quote_for_shell(text: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "/._-+=:,@%".contains(c);
     let needs_quotes = text.is_empty() || !text.chars().all(is_plain);
-    if needs_quotes { format!("'{}'", text.replace('\'', r"'\''")) } else { text.to_owned() }
+    if needs_quotes {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    } else {
+        text.to_owned()
+    }
 }
 
 #[cfg(test)]
@@ -211,22 +273,34 @@ mod tests {
     fn character_split_across_writes_stays_intact() {
         let mut written = Vec::new();
         for buffer in [&b"a\xc3"[..], b"\xa9b\xe2\x80\xaec"] {
-            EscapingWriter::for_terminal(&mut written).write_all(buffer).unwrap();
+            EscapingWriter::for_terminal(&mut written)
+                .write_all(buffer)
+                .unwrap();
         }
         assert_eq!(String::from_utf8(written).unwrap(), "aéb\\u{202e}c");
     }
 
     #[test]
     fn replay_command_is_quoted_for_a_shell() {
-        let command = |scenario, out| format_replay_command(scenario, &[], Seed(42), None, Path::new(out));
-        assert_eq!(command("a/b.toml", "results"), "atropos replay a/b.toml --seed 0x2a");
+        let command =
+            |scenario, out| format_replay_command(scenario, &[], Seed(42), None, Path::new(out));
+        assert_eq!(
+            command("a/b.toml", "results"),
+            "atropos replay a/b.toml --seed 0x2a"
+        );
         assert_eq!(
             command("it's mine.toml", "my out"),
             r"atropos replay 'it'\''s mine.toml' --seed 0x2a --out 'my out'"
         );
-        assert_eq!(command("-x.toml", "-out"), "atropos replay ./-x.toml --seed 0x2a --out=-out");
-        let set =
-            ["network.loss=0.05", "network.latency={ uniform = [\"1ms\", \"2ms\"] }"].map(str::to_owned);
+        assert_eq!(
+            command("-x.toml", "-out"),
+            "atropos replay ./-x.toml --seed 0x2a --out=-out"
+        );
+        let set = [
+            "network.loss=0.05",
+            "network.latency={ uniform = [\"1ms\", \"2ms\"] }",
+        ]
+        .map(str::to_owned);
         assert_eq!(
             format_replay_command("a", &set, Seed(1), None, Path::new("results")),
             r#"atropos replay a --set network.loss=0.05 --set 'network.latency={ uniform = ["1ms", "2ms"] }' --seed 0x1"#
@@ -238,7 +312,10 @@ mod tests {
         let options = |violation_ns| {
             let violation = Some(SimTime::from_ns(violation_ns));
             let command = format_replay_command("a", &[], Seed(1), violation, Path::new("results"));
-            command.strip_prefix("atropos replay a --seed 0x1").unwrap().to_owned()
+            command
+                .strip_prefix("atropos replay a --seed 0x1")
+                .unwrap()
+                .to_owned()
         };
         assert_eq!(options(17_696_118_753), " --from 17.596s");
         assert_eq!(options(696_118_753), " --from 596.118ms");

@@ -5,7 +5,9 @@ use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::{CommandContext, Result};
-use crate::placement::{PlacementExperiment, PlacementMethod, PlacementSettings, measure_placement};
+use crate::placement::{
+    PlacementExperiment, PlacementMethod, PlacementSettings, measure_placement,
+};
 use crate::report::palette::{FAINT, style_text};
 
 /// Measure how many keys move when a server joins or leaves, and how evenly keys are spread
@@ -17,7 +19,12 @@ Examples:
   atropos placement --servers 9 --replicas 3 --zones 3 --weights 1,2")]
 pub(super) struct PlacementArguments {
     /// Measure clusters with these numbers of servers
-    #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "3,10,100,1000")]
+    #[arg(
+        long,
+        value_name = "N,…",
+        value_delimiter = ',',
+        default_value = "3,10,100,1000"
+    )]
     #[arg(value_parser = value_parser!(u32).range(2..=10_000))]
     servers: Vec<u32>,
     /// Measure only these methods [default: all]
@@ -54,7 +61,8 @@ pub(super) struct PlacementArguments {
 /// A ring with more points would need gigabytes of memory.
 const MAX_RING_POINTS: u64 = 20_000_000;
 
-/// Shares are between 0 and 1. The `expected_…` fields are closed forms, for one replica and equal weights.
+/// Shares are between 0 and 1. The `expected_…` fields are closed forms, for one replica and equal
+/// weights.
 #[derive(Serialize)]
 struct Row {
     servers: u32,
@@ -73,8 +81,10 @@ struct Row {
 }
 
 const HEADING: &str = concat!(
-    "                                 % moved at a join         % moved at a leave      % deviation   highest\n",
-    "servers  method              measured formula  needed   measured formula  needed   measured formula  load",
+    "                                 % moved at a join         % moved at a leave      % \
+     deviation   highest\n",
+    "servers  method              measured formula  needed   measured formula  needed   measured \
+     formula  load",
 );
 
 fn parse_method(name: impl AsRef<str>) -> std::result::Result<PlacementMethod, &'static str> {
@@ -87,22 +97,32 @@ impl PlacementArguments {
     }
 
     fn list_experiments(&self) -> Result<Vec<PlacementExperiment>> {
-        let methods = if self.methods.is_empty() { &PlacementMethod::ALL[..] } else { &self.methods };
+        let methods = if self.methods.is_empty() {
+            &PlacementMethod::ALL[..]
+        } else {
+            &self.methods
+        };
         let max_weight = self.weights.iter().copied().max().unwrap_or(1);
         let mut experiments = Vec::new();
-        for (servers, method) in
-            self.servers.iter().flat_map(|servers| methods.iter().map(|method| (*servers, *method)))
+        for (servers, method) in self
+            .servers
+            .iter()
+            .flat_map(|servers| methods.iter().map(|method| (*servers, *method)))
         {
             let replicas = self.replicas;
             if servers <= replicas {
-                let problem =
-                    format!("{servers} servers cannot store {replicas} replicas after one server has left");
-                return Err(format!("{problem}: set `--servers` to {} or more", replicas + 1).into());
+                let problem = format!(
+                    "{servers} servers cannot store {replicas} replicas after one server has left"
+                );
+                return Err(
+                    format!("{problem}: set `--servers` to {} or more", replicas + 1).into(),
+                );
             }
             let points = u64::from(servers) * u64::from(max_weight) * u64::from(self.virtual_nodes);
             if method == PlacementMethod::ConsistentHashing && points > MAX_RING_POINTS {
                 let problem = format!(
-                    "the ring would have up to {points} points, and the maximum is {MAX_RING_POINTS}"
+                    "the ring would have up to {points} points, and the maximum is \
+                     {MAX_RING_POINTS}"
                 );
                 return Err(format!("{problem}: reduce `--virtual-nodes` or `--weights`").into());
             }
@@ -111,14 +131,24 @@ impl PlacementArguments {
             settings.virtual_nodes = self.virtual_nodes;
             let (zones, weights) = (self.zones, self.weights.clone());
             let trials = self.trials.unwrap_or((300 / servers).max(1));
-            experiments.push(PlacementExperiment { settings, servers, replicas, zones, weights, trials });
+            experiments.push(PlacementExperiment {
+                settings,
+                servers,
+                replicas,
+                zones,
+                weights,
+                trials,
+            });
         }
         Ok(experiments)
     }
 }
 
 /// Prints each row as soon as it is measured, because a large cluster takes seconds.
-pub(super) fn print_measurements(args: &PlacementArguments, session: &mut CommandContext) -> Result<()> {
+pub(super) fn print_measurements(
+    args: &PlacementArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
     let experiments = args.list_experiments()?;
     if !args.has_machine_readable_output() {
         writeln!(session.out, "{}", style_text(FAINT, HEADING))?;
@@ -129,9 +159,14 @@ pub(super) fn print_measurements(args: &PlacementArguments, session: &mut Comman
         if args.json {
             session.write_json(&row)?;
         } else if args.csv {
-            let mut csv = csv::WriterBuilder::new().has_headers(number == 0).from_writer(Vec::new());
-            csv.serialize(&row).expect("a row has only numbers and a name");
-            session.out.write_all(&csv.into_inner().expect("a vector accepts all bytes"))?;
+            let mut csv = csv::WriterBuilder::new()
+                .has_headers(number == 0)
+                .from_writer(Vec::new());
+            csv.serialize(&row)
+                .expect("a row has only numbers and a name");
+            session
+                .out
+                .write_all(&csv.into_inner().expect("a vector accepts all bytes"))?;
         } else {
             writeln!(session.out, "{}", format_row(&row))?;
         }
@@ -165,10 +200,16 @@ fn format_row(row: &Row) -> String {
             Some(percent) if (0.0005..0.995).contains(&percent) => format!("{percent:.3}"),
             Some(percent) => format!("{percent:.2}"),
         };
-        shares.iter().map(|share| format!("{:>8}", format(share))).collect()
+        shares
+            .iter()
+            .map(|share| format!("{:>8}", format(share)))
+            .collect()
     };
     let join = format_shares(&[Some(row.join), row.expected_join, Some(row.needed_join)]);
     let leave = format_shares(&[Some(row.leave), row.expected_leave, Some(row.needed_leave)]);
     let deviation = format_shares(&[Some(row.deviation), row.expected_deviation]);
-    format!("{:>7}  {:<20}{join}   {leave}   {deviation}{:>6.2}", row.servers, row.method, row.max_load)
+    format!(
+        "{:>7}  {:<20}{join}   {leave}   {deviation}{:>6.2}",
+        row.servers, row.method, row.max_load
+    )
 }

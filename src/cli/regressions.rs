@@ -1,6 +1,6 @@
-//! The failing seeds of a scenario are kept in `scenarios/regressions/<scenario>.seeds`. For a scenario file
-//! outside the folder `scenarios`, the folder `regressions` is beside the file. A scenario that expects a
-//! failure has no regressions file.
+//! The failing seeds of a scenario are kept in `scenarios/regressions/<scenario>.seeds`. For a
+//! scenario file outside the folder `scenarios`, the folder `regressions` is beside the file. A
+//! scenario that expects a failure has no regressions file.
 
 use std::fs;
 use std::io;
@@ -13,18 +13,35 @@ use crate::report::{FileBatch, lock_folder};
 use crate::scenario::Scenario;
 use crate::sweep::{Record, RegressionSeed, RegressionsFile};
 
-pub(super) fn find_regressions_file(dir: Option<&Path>, named: &str, scenario: &Scenario) -> Option<PathBuf> {
+pub(super) fn find_regressions_file(
+    dir: Option<&Path>,
+    named: &str,
+    scenario: &Scenario,
+) -> Option<PathBuf> {
     if expects_failure(scenario) || !scenario.overrides.is_empty() {
         return None;
     }
     let beside = || Some(scenario_file::find_scenarios_folder(named)?.join("regressions"));
-    Some(dir.map(Path::to_owned).or_else(beside)?.join(format!("{}.seeds", scenario.name)))
+    Some(
+        dir.map(Path::to_owned)
+            .or_else(beside)?
+            .join(format!("{}.seeds", scenario.name)),
+    )
 }
 
 fn expects_failure(scenario: &Scenario) -> bool {
-    let is_failure_expected = scenario.expect.iter().any(|expect| expect.verdict != Verdict::Valid.name())
-        || scenario.sometimes.iter().any(|event| event.sight == Verdict::Invalid.name());
-    is_failure_expected || ["canary/", "bugs/"].iter().any(|folder| scenario.name.starts_with(folder))
+    let is_failure_expected = scenario
+        .expect
+        .iter()
+        .any(|expect| expect.verdict != Verdict::Valid.name())
+        || scenario
+            .sometimes
+            .iter()
+            .any(|event| event.sight == Verdict::Invalid.name());
+    is_failure_expected
+        || ["canary/", "bugs/"]
+            .iter()
+            .any(|folder| scenario.name.starts_with(folder))
 }
 
 pub(super) fn explain_missing_regressions_file(scenario: &Scenario) -> Option<&'static str> {
@@ -38,31 +55,49 @@ pub(super) fn explain_missing_regressions_file(scenario: &Scenario) -> Option<&'
 pub(super) fn read(path: &Path) -> Result<RegressionsFile> {
     let name = path.to_string_lossy();
     let parse = |bytes: &[u8]| {
-        let text = decode_text(bytes).map_err(|why| CommandError::Input(format!("{name}: {why}")))?;
+        let text =
+            decode_text(bytes).map_err(|why| CommandError::Input(format!("{name}: {why}")))?;
         RegressionsFile::parse(&name, &text).map_err(CommandError::Input)
     };
     match fs::read(path) {
         Ok(bytes) => parse(&bytes),
-        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
-            scenario_file::find_shipped_file_content(path).map_or(Ok(RegressionsFile::default()), parse)
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+            ) =>
+        {
+            scenario_file::find_shipped_file_content(path)
+                .map_or(Ok(RegressionsFile::default()), parse)
         }
-        Err(error) => Err(CommandError::Input(format!("cannot read `{}`: {error}", path.display()))),
+        Err(error) => Err(CommandError::Input(format!(
+            "cannot read `{}`: {error}",
+            path.display()
+        ))),
     }
 }
 
 /// Two sweeps may add seeds at the same time, so the folder is locked.
 pub(super) fn add(path: &Path, record: &Record, scenario: &Scenario) -> Result<bool> {
-    let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(false) };
+    let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
+        return Ok(false);
+    };
     let mut draft = FileBatch::new(folder)?;
     let _lock = lock_folder(folder);
     let mut known = read(path)?;
     let settings = scenario.fingerprint().to_string();
-    let regression =
-        RegressionSeed::new(record.forked_seed(), &record.failing_check, &record.digest, &settings);
+    let regression = RegressionSeed::new(
+        record.forked_seed(),
+        &record.failing_check,
+        &record.digest,
+        &settings,
+    );
     if !known.add(regression, &record.reason) {
         return Ok(false);
     }
-    draft.write(&name.to_string_lossy(), |file| io::Write::write_fmt(file, format_args!("{known}")))?;
+    draft.write(&name.to_string_lossy(), |file| {
+        io::Write::write_fmt(file, format_args!("{known}"))
+    })?;
     draft.save_files()?;
     Ok(true)
 }
@@ -80,8 +115,12 @@ mod tests {
         let path = std::env::temp_dir().join(format!("atropos-{}.seeds", std::process::id()));
         for bytes in [text.as_bytes(), marked.as_bytes(), &utf16] {
             fs::write(&path, bytes).unwrap();
-            let seeds: Vec<u64> =
-                read(&path).ok().unwrap().iter().map(|regression| regression.seed.0).collect();
+            let seeds: Vec<u64> = read(&path)
+                .ok()
+                .unwrap()
+                .iter()
+                .map(|regression| regression.seed.0)
+                .collect();
             assert_eq!(seeds, [7, 42]);
         }
         fs::write(&path, b"7\nZ\xfcrich").unwrap();

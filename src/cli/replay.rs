@@ -1,4 +1,5 @@
-//! `atropos replay`: repeats a run, prints every event, and reports differences from the recorded run.
+//! `atropos replay`: repeats a run, prints every event, and reports differences from the recorded
+//! run.
 
 use std::fs;
 use std::io::{self, Write};
@@ -16,7 +17,9 @@ use crate::base::{Digest, ForkedSeed, NodeId, SimTime};
 use crate::report::{FileBatch, FileError, PartialFileWriter};
 use crate::run::{Outcome, TraceLine, Watcher};
 use crate::scenario::Scenario;
-use crate::sweep::{EventDigestRecorder, RegressionSeed, Stopwatch, has_exhausted_memory, run_guarded};
+use crate::sweep::{
+    EventDigestRecorder, RegressionSeed, Stopwatch, has_exhausted_memory, run_guarded,
+};
 use crate::timeline::{MAX_EVENTS, Timeline};
 
 /// Run one seed again and print every event
@@ -28,10 +31,12 @@ pub(super) struct ReplayArguments {
     /// Override a value of the scenario, as in network.loss=0.05. Can be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the scenario]
+    /// Seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the
+    /// scenario]
     #[arg(long, value_name = "N")]
     seed: Option<ForkedSeed>,
-    /// Print the result as one JSON object instead of the trace. The file trace.jsonl contains the whole trace
+    /// Print the result as one JSON object instead of the trace. The file trace.jsonl contains the
+    /// whole trace
     #[arg(long)]
     json: bool,
     /// Print the trace for another viewer, and the report to stderr
@@ -66,12 +71,16 @@ enum TraceFormat {
 }
 
 fn list_event_kinds() -> impl Iterator<Item = PossibleValue> {
-    TraceLine::KINDS.iter().map(|(kind, description)| PossibleValue::new(*kind).help(*description))
+    TraceLine::KINDS
+        .iter()
+        .map(|(kind, description)| PossibleValue::new(*kind).help(*description))
 }
 
 fn parse_node(text: &str) -> Result<NodeId, String> {
     let number = text.strip_prefix('n').unwrap_or(text).parse();
-    number.map(NodeId).map_err(|_| "expected a node such as n0".to_owned())
+    number
+        .map(NodeId)
+        .map_err(|_| "expected a node such as n0".to_owned())
 }
 
 impl ReplayArguments {
@@ -86,7 +95,9 @@ impl ReplayArguments {
     fn check_filters(&self, scenario: &Scenario) -> Result<()> {
         if let Some(node) = self.node.iter().find(|node| node.0 >= scenario.nodes) {
             let last = NodeId(scenario.nodes - 1);
-            return Err(CommandError::Input(format!("there is no node {node}: the last node is {last}")));
+            return Err(CommandError::Input(format!(
+                "there is no node {node}: the last node is {last}"
+            )));
         }
         if self.find_viewer_format().is_some() && !(self.node.is_empty() && self.kind.is_empty()) {
             let why = "--trace chrome and --trace shiviz need both ends of each message";
@@ -97,10 +108,17 @@ impl ReplayArguments {
         Ok(())
     }
 
-    fn selects_event(&self, TraceLine { time, kind, place, .. }: &TraceLine) -> bool {
+    fn selects_event(
+        &self,
+        TraceLine {
+            time, kind, place, ..
+        }: &TraceLine,
+    ) -> bool {
         let is_at_node = |node: &NodeId| {
             let name = node.to_string();
-            place.split(|c: char| !c.is_alphanumeric()).any(|word| word == name)
+            place
+                .split(|c: char| !c.is_alphanumeric())
+                .any(|word| word == name)
         };
         let is_selected = |name: &String| name == kind || (name == "clear" && *kind == "settle");
         // `--node` also selects events that name no node, such as link faults.
@@ -122,13 +140,24 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     let folder = folder.join(seed.to_string());
     let earlier = results_folder::read_earlier_run(&folder, &scenario);
     let path = regressions::find_regressions_file(None, &args.scenario, &scenario);
-    let known = path.as_deref().map(regressions::read).transpose()?.unwrap_or_default();
-    let regression = path.as_deref().zip(known.iter().find(|regression| regression.forked_seed() == seed));
+    let known = path
+        .as_deref()
+        .map(regressions::read)
+        .transpose()?
+        .unwrap_or_default();
+    let regression = path.as_deref().zip(
+        known
+            .iter()
+            .find(|regression| regression.forked_seed() == seed),
+    );
     let earlier_trail = fs::read(folder.join(results_folder::TRAIL));
-    let prints_lines = args.trace.map_or(!args.json && !session.quiet, |format| format == TraceFormat::Jsonl);
+    let prints_lines = args.trace.map_or(!args.json && !session.quiet, |format| {
+        format == TraceFormat::Jsonl
+    });
     let mut tracer = TraceWriter {
         // The replay prints the trace even if `trace.jsonl` cannot be written.
-        file: FileBatch::new(&folder).and_then(|mut draft| Ok((draft.open(results_folder::TRACE)?, draft))),
+        file: FileBatch::new(&folder)
+            .and_then(|mut draft| Ok((draft.open(results_folder::TRACE)?, draft))),
         bytes_left: Some(MAX_TRACE_BYTES),
         recorder: EventDigestRecorder::new(earlier_trail.unwrap_or_default()),
         line: None,
@@ -139,14 +168,31 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         print_error: None,
     };
     let watch = Stopwatch::start();
-    let outcome = run_guarded(session.runner, &scenario, seed.seed, &mut tracer, &session.interrupt);
+    let outcome = run_guarded(
+        session.runner,
+        &scenario,
+        seed.seed,
+        &mut tracer,
+        &session.interrupt,
+    );
     tracer.write_to_trace_file(Write::flush);
     tracer.flush_similar_lines();
-    let TraceWriter { file, bytes_left, recorder, line, print_error, .. } = tracer;
+    let TraceWriter {
+        file,
+        bytes_left,
+        recorder,
+        line,
+        print_error,
+        ..
+    } = tracer;
     let event = recorder.find_first_different_event();
-    let mut run = FinishedRun { trail: recorder.trail, ..FinishedRun::new(&scenario, outcome?, watch) };
+    let mut run = FinishedRun {
+        trail: recorder.trail,
+        ..FinishedRun::new(&scenario, outcome?, watch)
+    };
     run.add_timeline(&scenario, session)?;
-    let print_error = print_error.or(print_trace_for_viewer(args, &scenario, &run.outcome, session)?.err());
+    let print_error =
+        print_error.or(print_trace_for_viewer(args, &scenario, &run.outcome, session)?.err());
     let line = line.filter(|line| Some(line.event) == event);
     let old = folder.join(results_folder::RESULTS);
     let current = (&run.results.digest, &scenario.list_fingerprints()[..]);
@@ -154,15 +200,24 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
         true => ReplayDifference::default(),
         false => compare_earlier_run_with_replay(&old, &earlier, regression, current, event, line),
     };
-    session.exit_code = if difference.is_by_program { ExitCode::Mismatch } else { run.code };
+    session.exit_code = if difference.is_by_program {
+        ExitCode::Mismatch
+    } else {
+        run.code
+    };
     // A replay does not replace the results of an earlier program version.
     let saved = match difference.keeps_results {
         true => Ok(()),
-        false => file.and_then(|(_, draft)| results_folder::write_run_files(draft, &scenario, &run)),
+        false => {
+            file.and_then(|(_, draft)| results_folder::write_run_files(draft, &scenario, &run))
+        }
     };
     let results = saved.is_ok().then_some(&*folder);
     let command = run.format_replay_command(&args.scenario, &args.set, &args.out);
-    let gap = match args.from.filter(|from| *from > run.outcome.ended && !session.quiet) {
+    let gap = match args
+        .from
+        .filter(|from| *from > run.outcome.ended && !session.quiet)
+    {
         Some(from) => format!("the run ended at {}, before {from}\n\n", run.outcome.ended),
         None if session.quiet => String::new(),
         None => "\n".to_owned(),
@@ -170,14 +225,31 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     let written = match print_error {
         // The trace could not be printed, so the report on the same stream would fail, too.
         Some(error) => Err(error),
-        None => session.choose_output_stream().write_all(gap.as_bytes()).and_then(|()| {
-            let write =
-                if args.json { FinishedRun::write_run_report } else { FinishedRun::write_text_report };
-            write(&run, &scenario, &command, results, &earlier, &difference, session)
-        }),
+        None => session
+            .choose_output_stream()
+            .write_all(gap.as_bytes())
+            .and_then(|()| {
+                let write = if args.json {
+                    FinishedRun::write_run_report
+                } else {
+                    FinishedRun::write_text_report
+                };
+                write(
+                    &run,
+                    &scenario,
+                    &command,
+                    results,
+                    &earlier,
+                    &difference,
+                    session,
+                )
+            }),
     };
     if bytes_left.is_none() && !session.quiet {
-        let _ = writeln!(session.err, "note: trace.jsonl has reached 1 GiB, and omits the later events");
+        let _ = writeln!(
+            session.err,
+            "note: trace.jsonl has reached 1 GiB, and omits the later events"
+        );
     }
     // The command prints the report even if the results could not be saved.
     saved?;
@@ -191,16 +263,22 @@ fn print_trace_for_viewer(
     outcome: &Outcome,
     session: &mut CommandContext,
 ) -> Result<io::Result<()>> {
-    let Some(format) = args.find_viewer_format() else { return Ok(Ok(())) };
+    let Some(format) = args.find_viewer_format() else {
+        return Ok(Ok(()));
+    };
     let period = args.from.unwrap_or(SimTime::ZERO)..args.until.unwrap_or(SimTime::MAX);
     let may_continue = || !session.interrupt.is_interrupted();
-    let timeline = Timeline::record_period(session.runner, scenario, outcome, period, &may_continue);
+    let timeline =
+        Timeline::record_period(session.runner, scenario, outcome, period, &may_continue);
     if !may_continue() {
         return Err(CommandError::Interrupted);
     }
     if let Some(end) = timeline.find_truncation_time() {
         let rest = format!("--from {end} prints the next part");
-        let _ = writeln!(session.err, "note: the trace is limited to {MAX_EVENTS} events; {rest}");
+        let _ = writeln!(
+            session.err,
+            "note: the trace is limited to {MAX_EVENTS} events; {rest}"
+        );
     }
     Ok(match format {
         TraceFormat::Chrome => timeline.write_chrome_trace(session.out),
@@ -217,7 +295,8 @@ struct TraceWriter<'a> {
     /// If `| head` closes the pipe, the run continues and its results are saved.
     out: Option<&'a mut dyn Write>,
     prints_all_lines: bool,
-    /// Two lines are similar if they belong to the same event and node, and report the same kind of change.
+    /// Two lines are similar if they belong to the same event and node, and report the same kind of
+    /// change.
     similar: Vec<TraceLine>,
     print_error: Option<io::Error>,
 }
@@ -232,7 +311,9 @@ impl Watcher for TraceWriter<'_> {
             self.write_to_trace_file(|file| writeln!(file, "{text}"));
         }
         self.buffer_line_if_selected(&line);
-        if self.recorder.has_equal_events() && self.line.as_ref().is_none_or(|old| old.event != line.event) {
+        if self.recorder.has_equal_events()
+            && self.line.as_ref().is_none_or(|old| old.event != line.event)
+        {
             self.line = Some(line);
         }
     }
@@ -243,7 +324,10 @@ impl Watcher for TraceWriter<'_> {
 }
 
 impl TraceWriter<'_> {
-    fn write_to_trace_file(&mut self, write: impl FnOnce(&mut PartialFileWriter) -> io::Result<()>) {
+    fn write_to_trace_file(
+        &mut self,
+        write: impl FnOnce(&mut PartialFileWriter) -> io::Result<()>,
+    ) {
         if let Ok((file, draft)) = &mut self.file
             && let Err(error) = write(file)
         {
@@ -257,7 +341,8 @@ impl TraceWriter<'_> {
         }
         let is_different = |last: &TraceLine| {
             let [name, last_name] = [line, last].map(|line| line.text.split(' ').next());
-            (line.event, line.kind, &line.place, name) != (last.event, last.kind, &last.place, last_name)
+            (line.event, line.kind, &line.place, name)
+                != (last.event, last.kind, &last.place, last_name)
         };
         if self.similar.last().is_none_or(is_different) {
             self.flush_similar_lines();
@@ -273,8 +358,15 @@ impl TraceWriter<'_> {
             lines[0].text += &format!(" (last of {count} similar lines)");
         }
         let Some(out) = &mut self.out else { return };
-        let format = if self.args.trace.is_some() { format_trace_json } else { format_trace_line };
-        if let Err(error) = lines.iter().try_for_each(|line| writeln!(out, "{}", format(line))) {
+        let format = if self.args.trace.is_some() {
+            format_trace_json
+        } else {
+            format_trace_line
+        };
+        if let Err(error) = lines
+            .iter()
+            .try_for_each(|line| writeln!(out, "{}", format(line)))
+        {
             (self.out, self.print_error) = (None, Some(error));
         }
     }
@@ -294,14 +386,31 @@ fn format_next_trace_line(line: &TraceLine, bytes_left: &mut Option<usize>) -> O
     if bytes_left.is_some() {
         return Some(text);
     }
-    let text = format!("the file has 1 GiB; `atropos replay --from {}` prints the rest", line.time);
-    Some(format_trace_json(&TraceLine { kind: "truncated", place: String::new(), text, ..*line }))
+    let text = format!(
+        "the file has 1 GiB; `atropos replay --from {}` prints the rest",
+        line.time
+    );
+    Some(format_trace_json(&TraceLine {
+        kind: "truncated",
+        place: String::new(),
+        text,
+        ..*line
+    }))
 }
 
 fn format_trace_json(line: &TraceLine) -> String {
-    let TraceLine { event, time, kind, place, text } = line;
+    let TraceLine {
+        event,
+        time,
+        kind,
+        place,
+        text,
+    } = line;
     let [place, text] = [place, text].map(|text| Value::from(text.as_str()));
-    format!(r#"{{"event":{event},"time":{},"kind":"{kind}","place":{place},"text":{text}}}"#, time.as_ns())
+    format!(
+        r#"{{"event":{event},"time":{},"kind":"{kind}","place":{place},"text":{text}}}"#,
+        time.as_ns()
+    )
 }
 
 #[derive(Default)]
@@ -327,19 +436,33 @@ fn compare_earlier_run_with_replay(
     let keeps_results = different.is_some() && earlier.note.is_none();
     if let Some(before) = different.filter(|_| keeps_results) {
         text += &format!(
-            "\nThe replay differs from the run in {file}:\n\
+            "\n\
+             The replay differs from the run in {file}:\n\
              the recorded digest is {before}, that of the replay {digest}.\n\
-             The settings are the same, so the program has changed. The earlier results are unchanged.\n"
+             The settings are the same, so the program has changed. The earlier results are \
+             unchanged.\n"
         );
     }
-    if let Some((path, regression)) = regression.filter(|(_, known)| !known.has_same_digest(digest)) {
+    if let Some((path, regression)) = regression.filter(|(_, known)| !known.has_same_digest(digest))
+    {
         is_by_program = settings.contains(&regression.settings);
-        let RegressionSeed { digest: recorded, check, version, .. } = regression;
-        let since = version.split_once('/').map_or(String::new(), |(version, scheme)| {
-            format!(" since version {version} (digest scheme {scheme})")
-        });
+        let RegressionSeed {
+            digest: recorded,
+            check,
+            version,
+            ..
+        } = regression;
+        let since = version
+            .split_once('/')
+            .map_or(String::new(), |(version, scheme)| {
+                format!(" since version {version} (digest scheme {scheme})")
+            });
         let newer = format!("The settings are the same, so the program has changed{since}");
-        let why = if is_by_program { &*newer } else { "The scenario has changed since" };
+        let why = if is_by_program {
+            &*newer
+        } else {
+            "The scenario has changed since"
+        };
         text += &format!(
             "\nThe replay differs from the run recorded in {}:\n\
              the recorded digest is {recorded}, that of the replay {digest}.\n\
@@ -351,14 +474,29 @@ fn compare_earlier_run_with_replay(
         if text.is_empty() {
             text += "\nThe settings have changed since the recorded run.";
         }
-        let now = line.map_or(String::new(), |TraceLine { time, kind, place, text, .. }| {
-            format!(", at {time}, which is now: {kind} {place} {text}")
-        });
-        text += &format!("\nThe first event that differs from the run in {file} is event {event}{now}.\n");
+        let now = line.map_or(
+            String::new(),
+            |TraceLine {
+                 time,
+                 kind,
+                 place,
+                 text,
+                 ..
+             }| { format!(", at {time}, which is now: {kind} {place} {text}") },
+        );
+        text += &format!(
+            "\nThe first event that differs from the run in {file} is event {event}{now}.\n"
+        );
     } else if event.is_none() && !text.is_empty() {
-        text += "\nThe first event that differs is unknown: there is no trail.bin of the recorded run.\n";
+        text += "\n\
+             The first event that differs is unknown: there is no trail.bin of the recorded \
+             run.\n";
     }
-    ReplayDifference { text, is_by_program: is_by_program || keeps_results, keeps_results }
+    ReplayDifference {
+        text,
+        is_by_program: is_by_program || keeps_results,
+        keeps_results,
+    }
 }
 
 #[cfg(test)]
@@ -370,14 +508,26 @@ mod tests {
         let text = "Role { role: Leader, term: 2 }".to_owned();
         let line = |event| {
             let (place, text) = ("n0".to_owned(), text.clone());
-            TraceLine { event, time: SimTime::from_ns(event), kind: "observe", place, text }
+            TraceLine {
+                event,
+                time: SimTime::from_ns(event),
+                kind: "observe",
+                place,
+                text,
+            }
         };
         let mut left = Some(2 * format_trace_json(&line(1)).len());
         let lines = (1..9).filter_map(|event| format_next_trace_line(&line(event), &mut left));
         let lines: Vec<String> = lines.collect();
         assert_eq!(lines.len(), 3, "{lines:?}");
-        assert_eq!(lines[..2], [1, 2].map(|event| format_trace_json(&line(event))));
+        assert_eq!(
+            lines[..2],
+            [1, 2].map(|event| format_trace_json(&line(event)))
+        );
         let last: Value = serde_json::from_str(&lines[2]).unwrap();
-        assert_eq!((&last["kind"], &last["event"]), (&"truncated".into(), &3.into()));
+        assert_eq!(
+            (&last["kind"], &last["event"]),
+            (&"truncated".into(), &3.into())
+        );
     }
 }

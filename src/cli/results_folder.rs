@@ -15,7 +15,9 @@ use super::run_options::{SeedRange, Shard};
 use super::sweep::SweepScenario;
 use crate::base::ForkedSeed;
 use crate::history::write_jsonl;
-use crate::report::{self, FileBatch, FileError, RunResults, lock_folder, write_operations_with_shards};
+use crate::report::{
+    self, FileBatch, FileError, RunResults, lock_folder, write_operations_with_shards,
+};
 use crate::run::{create_scenario_for_seed, to_toml};
 use crate::scenario::Scenario;
 
@@ -33,7 +35,8 @@ pub(super) fn format_shard_file_name(shard: Shard) -> String {
     format!("{}-of-{}.shard", shard.index, shard.of)
 }
 
-/// If earlier results are from a protocol that this program lacks, new results get a separate folder.
+/// If earlier results are from a protocol that this program lacks, new results get a separate
+/// folder.
 pub(super) fn prepare_results_folder(
     out: &Path,
     scenario: &Scenario,
@@ -41,14 +44,30 @@ pub(super) fn prepare_results_folder(
 ) -> PathBuf {
     let mut folder = out.join(&scenario.name);
     let runs = list_run_folders(&folder).map(|(_, run)| run.join(RESULTS));
-    let protocol = |path: PathBuf| Some(read_json_file::<Value>(&path)?["protocol"].as_str()?.to_owned());
-    let earlier = [folder.join("sweep.json")].into_iter().chain(runs).find_map(protocol);
-    let is_known = |earlier: &String| session.protocols.iter().any(|protocol| protocol.name == earlier);
+    let protocol = |path: PathBuf| {
+        Some(
+            read_json_file::<Value>(&path)?["protocol"]
+                .as_str()?
+                .to_owned(),
+        )
+    };
+    let earlier = [folder.join("sweep.json")]
+        .into_iter()
+        .chain(runs)
+        .find_map(protocol);
+    let is_known = |earlier: &String| {
+        session
+            .protocols
+            .iter()
+            .any(|protocol| protocol.name == earlier)
+    };
     if let Some(earlier) = earlier.filter(|earlier| !is_known(earlier)) {
         let before = folder.display().to_string();
         folder.push(&scenario.protocol);
         if !session.quiet {
-            let why = format!("{before} has results of the protocol `{earlier}`, which this program lacks");
+            let why = format!(
+                "{before} has results of the protocol `{earlier}`, which this program lacks"
+            );
             let _ = writeln!(session.err, "{why}: new results go to {}", folder.display());
         }
     }
@@ -59,14 +78,23 @@ pub(super) fn prepare_results_folder(
 }
 
 pub(super) fn list_run_folders(folder: &Path) -> impl Iterator<Item = (ForkedSeed, PathBuf)> {
-    fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok).filter_map(|entry| {
-        let name = entry.file_name();
-        let seed = name.to_str()?.parse::<ForkedSeed>().ok().filter(|seed| *name == *seed.to_string())?;
-        Some((seed, entry.path()))
-    })
+    fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .filter_map(Result::ok)
+        .filter_map(|entry| {
+            let name = entry.file_name();
+            let seed = name
+                .to_str()?
+                .parse::<ForkedSeed>()
+                .ok()
+                .filter(|seed| *name == *seed.to_string())?;
+            Some((seed, entry.path()))
+        })
 }
 
-/// Incomplete results that cannot replace earlier results get the suffix `-part`, `-part-2` and so on.
+/// Incomplete results that cannot replace earlier results get the suffix `-part`, `-part-2` and so
+/// on.
 fn add_incomplete_results_suffix(name: &str, part: u32) -> String {
     let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
     match part {
@@ -76,9 +104,10 @@ fn add_incomplete_results_suffix(name: &str, part: u32) -> String {
     }
 }
 
-/// Incomplete new results replace neither complete results nor results of other seeds, unless these are
-/// outdated. Returns true if the file `table` has the new results, and a message about kept or lost results.
-/// `outdated` lists files that an earlier run may have left, and that this run does not write.
+/// Incomplete new results replace neither complete results nor results of other seeds, unless these
+/// are outdated. Returns true if the file `table` has the new results, and a message about kept or
+/// lost results. `outdated` lists files that an earlier run may have left, and that this run does
+/// not write.
 pub(super) fn publish_results(
     mut draft: FileBatch,
     folder: &Path,
@@ -99,25 +128,36 @@ pub(super) fn publish_results(
         reason = reason.or(Some(why));
         part += 1;
     }
-    let replaced = (0..).take_while(|part| replaces_all && path(table, *part).exists()).count() as u32;
-    let lost = (0..replaced).filter_map(|part| count_seeds_unless_included(&read_summary(part), new));
+    let replaced = (0..)
+        .take_while(|part| replaces_all && path(table, *part).exists())
+        .count() as u32;
+    let lost =
+        (0..replaced).filter_map(|part| count_seeds_unless_included(&read_summary(part), new));
     let lost: Vec<String> = lost.map(|count| count.to_string()).collect();
     let names = draft.rename_unsaved_files(|name| add_incomplete_results_suffix(name, part));
     draft.save_files()?;
-    let old: Vec<String> = outdated.iter().map(|name| add_incomplete_results_suffix(name, part)).collect();
+    let old: Vec<String> = outdated
+        .iter()
+        .map(|name| add_incomplete_results_suffix(name, part))
+        .collect();
     report::remove_old_files(folder, &old, &[summary])?;
     for part in 1..replaced {
-        let names = names.iter().map(String::as_str).chain(outdated.iter().copied());
+        let names = names
+            .iter()
+            .map(String::as_str)
+            .chain(outdated.iter().copied());
         names.for_each(|name| drop(fs::remove_file(path(name, part))));
     }
     let [kept, saved] = [0, part].map(|part| path(table, part).display().to_string());
-    let lost = (!lost.is_empty()).then(|| format!("replaced the results of {} seeds", lost.join(" and ")));
-    let kept = reason.map(|why| format!("{kept} {why} and is kept; the finished seeds are in {saved}"));
+    let lost =
+        (!lost.is_empty()).then(|| format!("replaced the results of {} seeds", lost.join(" and ")));
+    let kept =
+        reason.map(|why| format!("{kept} {why} and is kept; the finished seeds are in {saved}"));
     Ok((part == 0, kept.or(lost)))
 }
 
-/// Earlier results are outdated if the scenario file has changed, or if all their failures are fixed. Results with
-/// other `--set` options are not outdated.
+/// Earlier results are outdated if the scenario file has changed, or if all their failures are
+/// fixed. Results with other `--set` options are not outdated.
 fn is_outdated(earlier: &Value, new: &Value) -> bool {
     // A summary does not list all seeds of a frequent kind of failure.
     let is_fixed = |kind: &Value| {
@@ -125,7 +165,9 @@ fn is_outdated(earlier: &Value, new: &Value) -> bool {
         kind["count"].as_u64() == listed && count_seeds_unless_included(kind, new).is_none()
     };
     let all_passed = new["kinds"][0].is_null() && new["unknown"] == 0;
-    let kinds = earlier["kinds"].as_array().filter(|kinds| all_passed && !kinds.is_empty());
+    let kinds = earlier["kinds"]
+        .as_array()
+        .filter(|kinds| all_passed && !kinds.is_empty());
     let are_fixed = kinds.is_some_and(|kinds| kinds.iter().all(is_fixed));
     earlier["set"] == new["set"] && (are_fixed || earlier["settings"] != new["settings"])
 }
@@ -134,13 +176,16 @@ fn explain_why_table_is_kept(earlier: &Value, new: &Value) -> Option<&'static st
     // Early versions wrote summaries without the field `complete`.
     let is_complete = earlier["complete"] != false;
     let has_further_seeds = count_seeds_unless_included(earlier, new).is_some();
-    is_complete.then_some("is complete").or(has_further_seeds.then_some("has further seeds"))
+    is_complete
+        .then_some("is complete")
+        .or(has_further_seeds.then_some("has further seeds"))
 }
 
 /// Returns the number of earlier seeds, or `None` if the new results include all of them.
 fn count_seeds_unless_included(earlier: &Value, new: &Value) -> Option<u64> {
     let [first, last] = find_first_and_last_seed(earlier)?;
-    let is_included = find_first_and_last_seed(new).is_some_and(|new| new[0] <= first && last <= new[1]);
+    let is_included =
+        find_first_and_last_seed(new).is_some_and(|new| new[0] <= first && last <= new[1]);
     (!is_included).then_some(last - first + 1)
 }
 
@@ -155,25 +200,34 @@ fn find_first_and_last_seed(summary: &Value) -> Option<[u64; 2]> {
     Some([range.first, range.seed(range.count - 1).0])
 }
 
-/// In `seeds`, the value `true` marks a seed that no longer fails. After a change of the scenario file, all
-/// earlier failures are outdated. Returns the number of removed folders, and the seeds of the remaining failures.
+/// In `seeds`, the value `true` marks a seed that no longer fails. After a change of the scenario
+/// file, all earlier failures are outdated. Returns the number of removed folders, and the seeds of
+/// the remaining failures.
 pub(super) fn remove_old_failures(
     subject: &SweepScenario,
     seeds: &BTreeMap<ForkedSeed, bool>,
 ) -> (u64, Vec<ForkedSeed>) {
     let (mut removed, mut remaining, known) = (0, Vec::new(), subject.scenario.list_fingerprints());
     for (seed, run) in list_run_folders(&subject.folder) {
-        let is_failure = |found: &EarlierRunResults| !found.expected.unwrap_or(found.verdict != "invalid");
-        let Some(found) = read_json_file(&run.join(RESULTS)).filter(is_failure) else { continue };
+        let is_failure =
+            |found: &EarlierRunResults| !found.expected.unwrap_or(found.verdict != "invalid");
+        let Some(found) = read_json_file(&run.join(RESULTS)).filter(is_failure) else {
+            continue;
+        };
         let has_same_options = found.set.unwrap_or_default() == subject.scenario.overrides;
         let has_changed = has_same_options && !known.contains(&found.settings);
         if !has_changed && seeds.get(&seed) != Some(&true) {
             remaining.push(seed);
             continue;
         }
-        // The file `results.json` is removed last, so that the next sweep can finish an interrupted removal.
-        let names = [HISTORY, OPERATIONS, TRAIL, SCENARIO, TRACE, TIMELINE, RESULTS];
-        names.iter().for_each(|name| drop(fs::remove_file(run.join(name))));
+        // The file `results.json` is removed last, so that the next sweep can finish an interrupted
+        // removal.
+        let names = [
+            HISTORY, OPERATIONS, TRAIL, SCENARIO, TRACE, TIMELINE, RESULTS,
+        ];
+        names
+            .iter()
+            .for_each(|name| drop(fs::remove_file(run.join(name))));
         let _ = fs::remove_dir(&run);
         removed += u64::from(!run.join(RESULTS).exists());
     }
@@ -200,14 +254,16 @@ struct EarlierRunResults {
 
 impl EarlierRunResults {
     fn has_exhausted_memory(&self) -> bool {
-        // Files of earlier releases lack the flag. They have this text, which no later release can reword.
+        // Files of earlier releases lack the flag. They have this text, which no later release can
+        // reword.
         const EARLIER_MARK: &str = "see `limits.memory_bytes`";
         self.memory_exhausted || self.checks.to_string().contains(EARLIER_MARK)
     }
 }
 
 pub(super) struct EarlierRun {
-    /// `None` if there is no earlier run, or if the memory limit ended it at an unpredictable event.
+    /// `None` if there is no earlier run, or if the memory limit ended it at an unpredictable
+    /// event.
     pub(super) digest: Option<String>,
     /// Warns that the new results replace results of a run with other settings.
     pub(super) note: Option<String>,
@@ -224,10 +280,17 @@ pub(super) fn read_earlier_run(folder: &Path, scenario: &Scenario) -> EarlierRun
     };
     let note = what.map(|what| format!("{} {what} and is replaced.", path.display()));
     let results = results.filter(|results| !results.has_exhausted_memory());
-    EarlierRun { digest: results.map(|results| results.digest), note }
+    EarlierRun {
+        digest: results.map(|results| results.digest),
+        note,
+    }
 }
 
-pub(super) fn save_run_results(dir: &Path, scenario: &Scenario, run: &FinishedRun) -> Result<(), FileError> {
+pub(super) fn save_run_results(
+    dir: &Path,
+    scenario: &Scenario,
+    run: &FinishedRun,
+) -> Result<(), FileError> {
     write_run_files(FileBatch::new(dir)?, scenario, run)?;
     let mut outdated = vec![TRACE];
     outdated.extend(scenario.swarm.is_none().then_some(SCENARIO));
@@ -241,7 +304,14 @@ pub(super) fn write_run_files(
     scenario: &Scenario,
     run: &FinishedRun,
 ) -> Result<(), FileError> {
-    let FinishedRun { outcome, operations, results, trail, page, .. } = run;
+    let FinishedRun {
+        outcome,
+        operations,
+        results,
+        trail,
+        page,
+        ..
+    } = run;
     let results = RunResults {
         wall_seconds: None,
         deterministic: None,
@@ -249,14 +319,18 @@ pub(super) fn write_run_files(
         new_states: None,
         ..results.clone()
     };
-    draft.write(RESULTS, |file| writeln!(file, "{}", serde_json::to_string_pretty(&results)?))?;
+    draft.write(RESULTS, |file| {
+        writeln!(file, "{}", serde_json::to_string_pretty(&results)?)
+    })?;
     draft.write(HISTORY, |file| write_jsonl(&outcome.history, file))?;
     draft.write(OPERATIONS, |file| {
         write_operations_with_shards(&outcome.history, operations, &outcome.shards, file)
     })?;
     if scenario.swarm.is_some() {
-        let text =
-            to_toml(&create_scenario_for_seed(&scenario.with_forks(&outcome.forked_seed()), outcome.seed));
+        let text = to_toml(&create_scenario_for_seed(
+            &scenario.with_forks(&outcome.forked_seed()),
+            outcome.seed,
+        ));
         draft.write(SCENARIO, |file| file.write_all(text.as_bytes()))?;
     }
     if let Some(page) = page {

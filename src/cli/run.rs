@@ -16,11 +16,12 @@ pub(super) struct RunArguments {
     /// Scenario file, or the name of a shipped scenario such as raft/leader-partition
     #[arg(value_name = "SCENARIO")]
     scenario: String,
-    /// Seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the scenario]
+    /// Seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the
+    /// scenario]
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     seed: Option<ForkedSeed>,
-    /// Run several seeds: A..B excludes B, A..=B includes it. To save failing seeds and run them again later,
-    /// use `atropos sweep`
+    /// Run several seeds: A..B excludes B, A..=B includes it. To save failing seeds and run them
+    /// again later, use `atropos sweep`
     #[arg(long, value_name = "A..B")]
     seeds: Option<SeedRange>,
     /// With --seeds, exit with 3 unless each kind of fault took effect in at least 5 % of the runs
@@ -34,21 +35,48 @@ pub(super) struct RunArguments {
 }
 
 pub(super) fn run_scenario(args: &RunArguments, session: &mut CommandContext) -> Result<()> {
-    let scenario = scenario_file::load_scenario(session.protocols, &args.scenario, &args.options.set)?;
+    let scenario =
+        scenario_file::load_scenario(session.protocols, &args.scenario, &args.options.set)?;
     session.interrupt.listen_for_signals()?;
-    let Some(seeds) = args.seeds else { return run_one_seed(args, &scenario, session) };
+    let Some(seeds) = args.seeds else {
+        return run_one_seed(args, &scenario, session);
+    };
     let named = args.scenario.clone();
     let folder = results_folder::prepare_results_folder(&args.options.out, &scenario, session);
-    let subject = SweepScenario { named, scenario, folder, regressions: None, why_no_regressions: None };
-    run_sweep(&SweepPlan::new(&args.options, vec![subject], seeds, args.require_coverage), session)
+    let subject = SweepScenario {
+        named,
+        scenario,
+        folder,
+        regressions: None,
+        why_no_regressions: None,
+    };
+    run_sweep(
+        &SweepPlan::new(&args.options, vec![subject], seeds, args.require_coverage),
+        session,
+    )
 }
 
-fn run_one_seed(args: &RunArguments, scenario: &Scenario, session: &mut CommandContext) -> Result<()> {
-    let RunArguments { scenario: argument, seed, options, .. } = args;
+fn run_one_seed(
+    args: &RunArguments,
+    scenario: &Scenario,
+    session: &mut CommandContext,
+) -> Result<()> {
+    let RunArguments {
+        scenario: argument,
+        seed,
+        options,
+        ..
+    } = args;
     let seed = seed.clone().unwrap_or_else(|| scenario.forked_seed());
     let scenario = &*scenario.with_forks(&seed);
     let (runner, interrupt) = (session.runner, &session.interrupt);
-    let mut run = FinishedRun::run_seed(runner, scenario, &seed, options.check_determinism, interrupt)?;
+    let mut run = FinishedRun::run_seed(
+        runner,
+        scenario,
+        &seed,
+        options.check_determinism,
+        interrupt,
+    )?;
     if run.mismatch.is_none() && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
         run.add_timeline(scenario, session)?;
     }
@@ -56,10 +84,20 @@ fn run_one_seed(args: &RunArguments, scenario: &Scenario, session: &mut CommandC
     let folder = results_folder::prepare_results_folder(&options.out, scenario, session);
     let folder = folder.join(seed.to_string());
     let earlier = results_folder::read_earlier_run(&folder, scenario);
-    let saved = run.mismatch.is_none().then(|| results_folder::save_run_results(&folder, scenario, &run));
+    let saved = run
+        .mismatch
+        .is_none()
+        .then(|| results_folder::save_run_results(&folder, scenario, &run));
     let results = matches!(saved, Some(Ok(()))).then_some(&*folder);
     let command = run.format_replay_command(argument, &options.set, &options.out);
-    let written = run.write_run_report(scenario, &command, results, &earlier, &Default::default(), session);
+    let written = run.write_run_report(
+        scenario,
+        &command,
+        results,
+        &earlier,
+        &Default::default(),
+        session,
+    );
     // The command prints the report even if the results could not be saved.
     saved.transpose()?;
     Ok(written?)

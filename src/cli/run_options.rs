@@ -1,4 +1,5 @@
-//! Parses seed ranges and shard numbers, and defines the options that `run`, `sweep` and `compare` share.
+//! Parses seed ranges and shard numbers, and defines the options that `run`, `sweep` and `compare`
+//! share.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -19,8 +20,8 @@ pub(super) struct RunOptions {
     /// Print JSON Lines, one object for each run
     #[arg(long)]
     pub(super) json: bool,
-    /// Write tables to DIR/SCENARIO/, and the results of a run to DIR/SCENARIO/SEED/. With several seeds, only
-    /// the first 100 failing runs are saved
+    /// Write tables to DIR/SCENARIO/, and the results of a run to DIR/SCENARIO/SEED/. With several
+    /// seeds, only the first 100 failing runs are saved
     #[arg(long, value_name = "DIR", default_value = results_folder::DEFAULT)]
     pub(super) out: PathBuf,
     /// Run every seed twice and report the first event that differs
@@ -48,14 +49,25 @@ impl SeedRange {
         Seed(self.first + index)
     }
 
-    /// The seeds of a shard depend only on the range and on K/N, so several machines can share a sweep. A shard
-    /// of a guided sweep consists of whole batches.
-    pub(super) fn select_seeds_of_shard(self, Shard { index, of }: Shard, is_guided: bool) -> SeedRange {
+    /// The seeds of a shard depend only on the range and on K/N, so several machines can share a
+    /// sweep. A shard of a guided sweep consists of whole batches.
+    pub(super) fn select_seeds_of_shard(
+        self,
+        Shard { index, of }: Shard,
+        is_guided: bool,
+    ) -> SeedRange {
         let batch = if is_guided { Guide::BATCH } else { 1 };
         let batches_before =
             |index| u128::from(index) * u128::from(self.count.div_ceil(batch)) / u128::from(of);
-        let start = |index: u64| (batches_before(index) as u64).saturating_mul(batch).min(self.count);
-        SeedRange { first: self.first + start(index), count: start(index + 1) - start(index) }
+        let start = |index: u64| {
+            (batches_before(index) as u64)
+                .saturating_mul(batch)
+                .min(self.count)
+        };
+        SeedRange {
+            first: self.first + start(index),
+            count: start(index + 1) - start(index),
+        }
     }
 }
 
@@ -65,14 +77,23 @@ impl FromStr for SeedRange {
     fn from_str(text: &str) -> Result<Self, String> {
         let expected = "expected a range such as 0..1000 (without 1000) or 0..=999 (with 999)";
         let (first, last) = text.split_once("..").ok_or(expected)?;
-        let (last, is_inclusive) = last.strip_prefix('=').map_or((last, false), |last| (last, true));
-        let (Seed(first), Seed(last)) = (first.trim().parse::<Seed>()?, last.trim().parse::<Seed>()?);
-        let distance = last.checked_sub(first).ok_or("the end of the range is below its start")?;
+        let (last, is_inclusive) = last
+            .strip_prefix('=')
+            .map_or((last, false), |last| (last, true));
+        let (Seed(first), Seed(last)) =
+            (first.trim().parse::<Seed>()?, last.trim().parse::<Seed>()?);
+        let distance = last
+            .checked_sub(first)
+            .ok_or("the end of the range is below its start")?;
         let count = u128::from(distance) + u128::from(is_inclusive);
         match u64::try_from(count) {
-            Ok(0) => Err(format!("the range contains no seed; `{first}..={last}` contains one")),
+            Ok(0) => Err(format!(
+                "the range contains no seed; `{first}..={last}` contains one"
+            )),
             Ok(count) if count <= MAX_SEEDS => Ok(SeedRange { first, count }),
-            _ => Err(format!("the range contains {count} seeds; at most {MAX_SEEDS} are allowed")),
+            _ => Err(format!(
+                "the range contains {count} seeds; at most {MAX_SEEDS} are allowed"
+            )),
         }
     }
 }
@@ -90,11 +111,19 @@ impl FromStr for Shard {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let pair = text.split_once('/').and_then(|(index, of)| Some((index.parse().ok()?, of.parse().ok()?)));
-        let (index, of): (u64, u64) = pair.ok_or("expected a shard K/N such as 0/7, the first of seven")?;
+        let pair = text
+            .split_once('/')
+            .and_then(|(index, of)| Some((index.parse().ok()?, of.parse().ok()?)));
+        let (index, of): (u64, u64) =
+            pair.ok_or("expected a shard K/N such as 0/7, the first of seven")?;
         match index < of {
-            _ if of == 0 || of > MAX_SHARDS => Err(format!("expected 1 to {MAX_SHARDS} shards, found {of}")),
-            false => Err(format!("shards are numbered from 0: the last of {of} is {}/{of}", of - 1)),
+            _ if of == 0 || of > MAX_SHARDS => {
+                Err(format!("expected 1 to {MAX_SHARDS} shards, found {of}"))
+            }
+            false => Err(format!(
+                "shards are numbered from 0: the last of {of} is {}/{of}",
+                of - 1
+            )),
             true => Ok(Shard { index, of }),
         }
     }
@@ -125,17 +154,29 @@ mod tests {
 
     #[test]
     fn last_shard_of_the_largest_sweep_does_not_overflow() {
-        let all = SeedRange { first: 0, count: u64::MAX };
-        let last = all.select_seeds_of_shard(Shard { index: MAX_SHARDS - 1, of: MAX_SHARDS }, false);
+        let all = SeedRange {
+            first: 0,
+            count: u64::MAX,
+        };
+        let last = all.select_seeds_of_shard(
+            Shard {
+                index: MAX_SHARDS - 1,
+                of: MAX_SHARDS,
+            },
+            false,
+        );
         assert_eq!(last.first + last.count, u64::MAX);
     }
 
     #[test]
     fn shard_number_and_count_are_parsed() {
         assert_eq!("3/7".parse(), Ok(Shard { index: 3, of: 7 }));
-        for (text, expected) in
-            [("7", "expected a shard"), ("a/7", "expected"), ("7/7", "the last of 7 is 6/7"), ("0/0", "1 to")]
-        {
+        for (text, expected) in [
+            ("7", "expected a shard"),
+            ("a/7", "expected"),
+            ("7/7", "the last of 7 is 6/7"),
+            ("0/0", "1 to"),
+        ] {
             let error = text.parse::<Shard>().unwrap_err();
             assert!(error.contains(expected), "{text}: {error}");
         }
@@ -144,8 +185,20 @@ mod tests {
     #[test]
     fn seed_ranges_are_half_open_or_inclusive() {
         let range = |text: &str| text.parse::<SeedRange>();
-        assert_eq!(range("0..10"), Ok(SeedRange { first: 0, count: 10 }));
-        assert_eq!(range("0x10..=0x1f"), Ok(SeedRange { first: 16, count: 16 }));
+        assert_eq!(
+            range("0..10"),
+            Ok(SeedRange {
+                first: 0,
+                count: 10
+            })
+        );
+        assert_eq!(
+            range("0x10..=0x1f"),
+            Ok(SeedRange {
+                first: 16,
+                count: 16
+            })
+        );
         let last = range("0xffffffffffffffff..=0xffffffffffffffff").unwrap();
         assert_eq!((last.count, last.seed(0)), (1, Seed(u64::MAX)));
         for (text, problem) in [
@@ -155,7 +208,10 @@ mod tests {
             ("..5", "`` is not a seed"),
             ("0..", "`` is not a seed"),
             ("a..b", "`a` is not a seed"),
-            ("0..=18446744073709551615", "contains 18446744073709551616 seeds"),
+            (
+                "0..=18446744073709551615",
+                "contains 18446744073709551616 seeds",
+            ),
         ] {
             let error = range(text).unwrap_err();
             assert!(error.contains(problem), "{text}: {error}");

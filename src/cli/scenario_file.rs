@@ -11,8 +11,8 @@ use super::exit_code::format_name_suggestion;
 use super::{CommandError, EscapingWriter, Result};
 use crate::report::palette::{WARNING, style_text};
 use crate::scenario::{
-    Contestant, ContestantSelection, Diagnostics, LocatedError, Opened, ProtocolSpec, Reader, Scenario,
-    Source, find_name_within_two_edits,
+    Contestant, ContestantSelection, Diagnostics, LocatedError, Opened, ProtocolSpec, Reader,
+    Scenario, Source, find_name_within_two_edits,
 };
 
 /// The name of a scenario is its path in the folder `scenarios`, such as `raft/storm`.
@@ -21,7 +21,11 @@ pub(super) const SCENARIOS_FOLDER: &str = "scenarios";
 /// Without a limit, reading a device such as `/dev/zero` would never end.
 const MAX_BYTES: u64 = 64 << 20;
 
-pub(super) fn load_scenario(protocols: &[ProtocolSpec], argument: &str, set: &[String]) -> Result<Scenario> {
+pub(super) fn load_scenario(
+    protocols: &[ProtocolSpec],
+    argument: &str,
+    set: &[String],
+) -> Result<Scenario> {
     load_scenario_and_files(protocols, argument, set).map(|(scenario, _)| scenario)
 }
 
@@ -33,10 +37,12 @@ pub(super) fn load_scenario_and_files(
     argument: &str,
     set: &[String],
 ) -> Result<(Scenario, ReferencedFiles)> {
-    read_scenario_and_files(protocols, argument, set).inspect(|(scenario, _)| print_warnings(scenario))
+    read_scenario_and_files(protocols, argument, set)
+        .inspect(|(scenario, _)| print_warnings(scenario))
 }
 
-/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if the file has no contestants.
+/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if the file has no
+/// contestants.
 fn read_scenario_and_files(
     protocols: &[ProtocolSpec],
     argument: &str,
@@ -48,10 +54,14 @@ fn read_scenario_and_files(
             .inspect(|file| drop(files.borrow_mut().insert(name.to_owned(), file.clone())))
     };
     let reader = Reader::new(protocols).set(set).opener(&open);
-    let scenario = match argument.rsplit_once('#').filter(|_| !find_scenario_path(argument).is_file()) {
+    let scenario = match argument
+        .rsplit_once('#')
+        .filter(|_| !find_scenario_path(argument).is_file())
+    {
         None => read_scenario(argument, |source| reader.read(source))?,
         Some((file, name)) => {
-            let read = |source: Source<'_>| reader.read_all(source, ContestantSelection::Named(name));
+            let read =
+                |source: Source<'_>| reader.read_all(source, ContestantSelection::Named(name));
             read_scenario(file, read)?.swap_remove(0).scenario
         }
     };
@@ -77,7 +87,9 @@ fn read_selected_contestants(
     set: &[String],
     chosen: ContestantSelection,
 ) -> Result<Vec<Contestant>> {
-    let reader = Reader::new(protocols).set(set).opener(&open_referenced_file);
+    let reader = Reader::new(protocols)
+        .set(set)
+        .opener(&open_referenced_file);
     read_scenario(file, |source| reader.read_all(source, chosen))
 }
 
@@ -101,14 +113,23 @@ pub(super) fn read_scenarios_of_argument(
     set: &[String],
 ) -> Result<Vec<(String, Scenario)>> {
     if argument.contains('#') {
-        return Ok(vec![(argument.to_owned(), read_scenario_and_files(protocols, argument, set)?.0)]);
+        return Ok(vec![(
+            argument.to_owned(),
+            read_scenario_and_files(protocols, argument, set)?.0,
+        )]);
     }
     let all = read_selected_contestants(protocols, argument, set, ContestantSelection::All)?;
-    let named = |name: Option<String>| name.map_or(argument.to_owned(), |name| format!("{argument}#{name}"));
-    Ok(all.into_iter().map(|Contestant { name, scenario }| (named(name), scenario)).collect())
+    let named = |name: Option<String>| {
+        name.map_or(argument.to_owned(), |name| format!("{argument}#{name}"))
+    };
+    Ok(all
+        .into_iter()
+        .map(|Contestant { name, scenario }| (named(name), scenario))
+        .collect())
 }
 
-/// Prints each warning once, although contestants share warnings, and a command can load a file several times.
+/// Prints each warning once, although contestants share warnings, and a command can load a file
+/// several times.
 fn print_warnings(scenario: &Scenario) {
     static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -121,33 +142,61 @@ fn print_warnings(scenario: &Scenario) {
     }
 }
 
-pub(super) fn format_warning(LocatedError { path, line, column, message }: &LocatedError) -> String {
-    format!("{} {path}:{line}:{column}: {message}", style_text(WARNING, "warning:"))
+pub(super) fn format_warning(
+    LocatedError {
+        path,
+        line,
+        column,
+        message,
+    }: &LocatedError,
+) -> String {
+    format!(
+        "{} {path}:{line}:{column}: {message}",
+        style_text(WARNING, "warning:")
+    )
 }
 
-fn read_scenario<T>(argument: &str, reader: impl FnOnce(Source<'_>) -> Result<T, Diagnostics>) -> Result<T> {
+fn read_scenario<T>(
+    argument: &str,
+    reader: impl FnOnce(Source<'_>) -> Result<T, Diagnostics>,
+) -> Result<T> {
     let path = find_scenario_path(argument);
     let describe = |why| format!("cannot read the scenario `{argument}`: {why}");
-    let text = read_scenario_file(&path, || describe_missing_scenario_file(&path)).map_err(describe)?;
+    let text =
+        read_scenario_file(&path, || describe_missing_scenario_file(&path)).map_err(describe)?;
     let (shown, name) = (path.to_string_lossy(), derive_scenario_name(&path)?);
-    reader(Source { path: &shown, name, text: &text }).map_err(CommandError::Scenario)
+    reader(Source {
+        path: &shown,
+        name,
+        text: &text,
+    })
+    .map_err(CommandError::Scenario)
 }
 
 /// Returns the text of the scenario file, with file paths that are valid in the folder `dir`.
-pub(super) fn rewrite_relative_paths(protocols: &[ProtocolSpec], named: &str, dir: &Path) -> Result<String> {
+pub(super) fn rewrite_relative_paths(
+    protocols: &[ProtocolSpec],
+    named: &str,
+    dir: &Path,
+) -> Result<String> {
     let path = find_scenario_path(named);
     let shown = path.to_string_lossy().into_owned();
     let references = RefCell::new(Vec::new());
     let open = |base: &str, from: &str| {
         let opened = open_referenced_file(base, from)?;
         if from == shown {
-            references.borrow_mut().push((base.to_owned(), opened.path.clone()));
+            references
+                .borrow_mut()
+                .push((base.to_owned(), opened.path.clone()));
         }
         Ok(opened)
     };
     let text = read_scenario(named, |source| {
         let text = String::from_utf8_lossy(source.text).into_owned();
-        Reader::new(protocols).opener(&open).read_all(source, ContestantSelection::All).map(|_| text)
+        Reader::new(protocols)
+            .opener(&open)
+            .read_all(source, ContestantSelection::All)
+            .map(|_| text)
     })?;
     // In another folder, the relative path to the schema would be wrong.
     let mut copy = match text.split_once('\n') {
@@ -155,9 +204,14 @@ pub(super) fn rewrite_relative_paths(protocols: &[ProtocolSpec], named: &str, di
         _ => text,
     };
     for (base, file) in references.into_inner() {
-        let file = make_path_relative(dir, Path::new(&file)).display().to_string();
+        let file = make_path_relative(dir, Path::new(&file))
+            .display()
+            .to_string();
         for quote in ['"', '\''] {
-            copy = copy.replace(&format!("{quote}{base}{quote}"), &format!("{quote}{file}{quote}"));
+            copy = copy.replace(
+                &format!("{quote}{base}{quote}"),
+                &format!("{quote}{file}{quote}"),
+            );
         }
     }
     Ok(copy)
@@ -165,9 +219,15 @@ pub(super) fn rewrite_relative_paths(protocols: &[ProtocolSpec], named: &str, di
 
 fn make_path_relative(folder: &Path, file: &Path) -> PathBuf {
     let folder = normalize_path(folder);
-    let is_below = folder.components().all(|part| matches!(part, Component::Normal(_)));
+    let is_below = folder
+        .components()
+        .all(|part| matches!(part, Component::Normal(_)));
     match is_below && file.is_relative() {
-        true => folder.components().map(|_| Path::new("..")).chain([file]).collect(),
+        true => folder
+            .components()
+            .map(|_| Path::new(".."))
+            .chain([file])
+            .collect(),
         false => std::path::absolute(file).unwrap_or(file.to_owned()),
     }
 }
@@ -176,11 +236,15 @@ fn find_scenario_path(argument: &str) -> PathBuf {
     let path = PathBuf::from(argument);
     let named = Path::new(SCENARIOS_FOLDER).join(format!("{argument}.toml"));
     let is_scenario = || named.is_file() || find_shipped_file_content(&named).is_some();
-    if !path.is_file() && is_scenario() { named } else { path }
+    if !path.is_file() && is_scenario() {
+        named
+    } else {
+        path
+    }
 }
 
-/// The argument can be a folder with scenario files. The argument `raft` selects all scenarios with names
-/// such as `raft/storm`.
+/// The argument can be a folder with scenario files. The argument `raft` selects all scenarios with
+/// names such as `raft/storm`.
 pub(super) fn expand_scenario_argument(argument: &str) -> Result<Vec<String>> {
     let path = Path::new(argument);
     if argument.is_empty() || find_scenario_path(argument).is_file() {
@@ -202,15 +266,30 @@ pub(super) fn expand_scenario_argument(argument: &str) -> Result<Vec<String>> {
     match scenarios.is_empty() {
         true if path.is_dir() || own.is_dir() => Err(problem.into()),
         true => Ok(vec![argument.to_owned()]),
-        false => Ok(scenarios.into_iter().map(|(name, file)| file.map_or(name, show)).collect()),
+        false => Ok(scenarios
+            .into_iter()
+            .map(|(name, file)| file.map_or(name, show))
+            .collect()),
     }
 }
 
 /// Maps the name of each scenario to its file, or to `None` for a shipped scenario.
-pub(super) fn list_scenarios(folder: &str, files: BTreeSet<PathBuf>) -> BTreeMap<String, Option<PathBuf>> {
-    let name = |path: &Path| path.strip_prefix(SCENARIOS_FOLDER).unwrap_or(path).with_extension("");
-    let mut all = BTreeMap::from_iter(list_shipped_scenarios(folder).map(|name| (name.to_owned(), None)));
-    all.extend(files.into_iter().map(|path| (name(&path).to_string_lossy().into_owned(), Some(path))));
+pub(super) fn list_scenarios(
+    folder: &str,
+    files: BTreeSet<PathBuf>,
+) -> BTreeMap<String, Option<PathBuf>> {
+    let name = |path: &Path| {
+        path.strip_prefix(SCENARIOS_FOLDER)
+            .unwrap_or(path)
+            .with_extension("")
+    };
+    let mut all =
+        BTreeMap::from_iter(list_shipped_scenarios(folder).map(|name| (name.to_owned(), None)));
+    all.extend(
+        files
+            .into_iter()
+            .map(|path| (name(&path).to_string_lossy().into_owned(), Some(path))),
+    );
     all
 }
 
@@ -238,11 +317,19 @@ pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
     };
     let scenarios_above = |path: &Path| {
         let mut folders = path.ancestors().skip(1);
-        folders.find(|folder| folder.ends_with(SCENARIOS_FOLDER)).map(Path::to_owned)
+        folders
+            .find(|folder| folder.ends_with(SCENARIOS_FOLDER))
+            .map(Path::to_owned)
     };
     // A scenario from a pipe or a device has no folder.
-    let is_device = ["/dev", "/proc"].iter().any(|folder| path.starts_with(folder));
-    let own_folder = || path.parent().filter(|_| path.is_file() && !is_device).map(Path::to_owned);
+    let is_device = ["/dev", "/proc"]
+        .iter()
+        .any(|folder| path.starts_with(folder));
+    let own_folder = || {
+        path.parent()
+            .filter(|_| path.is_file() && !is_device)
+            .map(Path::to_owned)
+    };
     let found = scenarios_above(&path).or_else(|| scenarios_above(&fs::canonicalize(&path).ok()?));
     found.or_else(own_folder)
 }
@@ -254,16 +341,24 @@ fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
     if fs::metadata(&path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir()) {
         return Err("it is neither a file nor a folder; expected a file".to_owned());
     }
-    // Shipped scenarios read shipped files, even if the folder `scenarios` has files with the same names.
+    // Shipped scenarios read shipped files, even if the folder `scenarios` has files with the same
+    // names.
     let shipped = find_shipped_file_content(&path).filter(|_| is_shipped_file(Path::new(from)));
     let text = match shipped {
         Some(content) => content.to_vec(),
         None => read_scenario_file(&path, || {
             let guess = find_similar_file(&path, Some(Path::new(from)));
-            format_missing_file_error(guess.map(|name| Path::new(base).with_file_name(name)).as_deref())
+            format_missing_file_error(
+                guess
+                    .map(|name| Path::new(base).with_file_name(name))
+                    .as_deref(),
+            )
         })?,
     };
-    Ok(Opened { text, path: path.to_string_lossy().into_owned() })
+    Ok(Opened {
+        text,
+        path: path.to_string_lossy().into_owned(),
+    })
 }
 
 fn normalize_path(path: &Path) -> PathBuf {
@@ -278,9 +373,17 @@ fn normalize_path(path: &Path) -> PathBuf {
     parts.iter().collect()
 }
 
-fn read_scenario_file(path: &Path, describe_missing_file: impl Fn() -> String) -> Result<Vec<u8>, String> {
+fn read_scenario_file(
+    path: &Path,
+    describe_missing_file: impl Fn() -> String,
+) -> Result<Vec<u8>, String> {
     let file = match File::open(path) {
-        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+            ) =>
+        {
             let shipped = find_shipped_file_content(path).map(<[u8]>::to_vec);
             return shipped.ok_or_else(describe_missing_file);
         }
@@ -291,13 +394,20 @@ fn read_scenario_file(path: &Path, describe_missing_file: impl Fn() -> String) -
         return Err("it is a folder; expected a file such as `leader-partition.toml`".to_owned());
     }
     if metadata.len() > MAX_BYTES {
-        return Err(format!("{} bytes are too large for a scenario", metadata.len()));
+        return Err(format!(
+            "{} bytes are too large for a scenario",
+            metadata.len()
+        ));
     }
     let mut text = Vec::new();
-    file.take(MAX_BYTES).read_to_end(&mut text).map_err(|error| error.to_string())?;
+    file.take(MAX_BYTES)
+        .read_to_end(&mut text)
+        .map_err(|error| error.to_string())?;
     // Device files report a size of 0, so the length of the text is checked, too.
     match text.len() as u64 {
-        MAX_BYTES => Err(format!("{MAX_BYTES} bytes or more are too large for a scenario")),
+        MAX_BYTES => Err(format!(
+            "{MAX_BYTES} bytes or more are too large for a scenario"
+        )),
         _ => Ok(text),
     }
 }
@@ -306,12 +416,21 @@ fn describe_missing_scenario_file(path: &Path) -> String {
     // For the argument `leader-partition`, the error message suggests `raft/leader-partition`.
     let stem = path.with_extension("");
     let is_same = |name: &&str| Path::new(name).file_name() == Some(stem.as_os_str());
-    let found: Vec<_> = list_shipped_scenarios("").filter(is_same).map(|name| format!("`{name}`")).collect();
+    let found: Vec<_> = list_shipped_scenarios("")
+        .filter(is_same)
+        .map(|name| format!("`{name}`"))
+        .collect();
     if !found.is_empty() {
-        return format!("there is no such file; did you mean {}?", found.join(" or "));
+        return format!(
+            "there is no such file; did you mean {}?",
+            found.join(" or ")
+        );
     }
-    let named = Path::new(SCENARIOS_FOLDER).join(path).with_extension("toml");
-    let in_folder = |path: &Path| find_similar_file(path, None).map(|name| path.with_file_name(name));
+    let named = Path::new(SCENARIOS_FOLDER)
+        .join(path)
+        .with_extension("toml");
+    let in_folder =
+        |path: &Path| find_similar_file(path, None).map(|name| path.with_file_name(name));
     let guess = in_folder(path).or_else(|| in_folder(&named));
     let name = guess.as_ref().filter(|guess| is_shipped_file(guess));
     let name = name.and_then(|guess| strip_scenarios_folder(&guess.with_extension("")));
@@ -319,25 +438,47 @@ fn describe_missing_scenario_file(path: &Path) -> String {
 }
 
 fn format_missing_file_error(guess: Option<&Path>) -> String {
-    format!("there is no such file{}", format_name_suggestion(guess.map(Path::display)))
+    format!(
+        "there is no such file{}",
+        format_name_suggestion(guess.map(Path::display))
+    )
 }
 
 fn find_similar_file(path: &Path, excluded: Option<&Path>) -> Option<String> {
     let folder = path.parent()?;
-    let listed = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
-    let entries = fs::read_dir(listed).into_iter().flatten().filter_map(Result::ok).map(|entry| entry.path());
+    let listed = if folder.as_os_str().is_empty() {
+        Path::new(".")
+    } else {
+        folder
+    };
+    let entries = fs::read_dir(listed)
+        .into_iter()
+        .flatten()
+        .filter_map(Result::ok)
+        .map(|entry| entry.path());
     let below = strip_scenarios_folder(folder);
     let shipped = SHIPPED_FILES.keys().map(PathBuf::from);
     let shipped = shipped.filter(|path| path.parent() == below.as_deref().map(Path::new));
-    let wanted = if path.extension().is_some_and(|own| own == "csv") { "csv" } else { "toml" };
-    let files = entries.chain(shipped).filter(|path| path.extension().is_some_and(|own| own == wanted));
+    let wanted = if path.extension().is_some_and(|own| own == "csv") {
+        "csv"
+    } else {
+        "toml"
+    };
+    let files = entries
+        .chain(shipped)
+        .filter(|path| path.extension().is_some_and(|own| own == wanted));
     let excluded = excluded.map(normalize_path);
     let others = files.filter(|path| excluded.as_ref() != Some(&normalize_path(path)));
-    let names: BTreeSet<_> = others.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())).collect();
+    let names: BTreeSet<_> = others
+        .filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned()))
+        .collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let name = path.file_name()?.to_str()?;
     let dotted = format!(".{wanted}");
-    Some(find_name_within_two_edits(name.strip_suffix(&dotted).unwrap_or(name), &names)?.to_owned() + &dotted)
+    Some(
+        find_name_within_two_edits(name.strip_suffix(&dotted).unwrap_or(name), &names)?.to_owned()
+            + &dotted,
+    )
 }
 
 /// The name of a scenario is also the name of its results folder, so `..` is invalid.
@@ -345,14 +486,23 @@ fn derive_scenario_name(path: &Path) -> Result<String> {
     if is_shipped_file(path) {
         return Ok(strip_scenarios_folder(&path.with_extension("")).unwrap_or_default());
     }
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty());
     // The canonical path has no `..`, so all results stay inside the `--out` folder.
     let folder = fs::canonicalize(folder.unwrap_or(Path::new("."))).unwrap_or_default();
     let below = strip_scenarios_folder(&folder).filter(|below| !below.is_empty());
-    let stem = path.file_stem().unwrap_or(path.as_os_str()).to_string_lossy();
+    let stem = path
+        .file_stem()
+        .unwrap_or(path.as_os_str())
+        .to_string_lossy();
     if matches!(&*stem, "" | "." | "..") {
         let help = "which is invalid for a results folder: rename the file";
-        return Err(format!("the scenario `{}` would have the name `{stem}`, {help}", path.display()).into());
+        return Err(format!(
+            "the scenario `{}` would have the name `{stem}`, {help}",
+            path.display()
+        )
+        .into());
     }
     Ok(below.map_or(stem.to_string(), |below| format!("{below}/{stem}")))
 }
@@ -360,7 +510,8 @@ fn derive_scenario_name(path: &Path) -> Result<String> {
 static SHIPPED_FILES: LazyLock<BTreeMap<String, Vec<u8>>> = LazyLock::new(|| {
     // In the archive, each file follows a line with the length and the path of the file.
     let packed = include_bytes!(concat!(env!("OUT_DIR"), "/scenarios.deflate"));
-    let archive = miniz_oxide::inflate::decompress_to_vec(packed).expect("the build script packed it");
+    let archive =
+        miniz_oxide::inflate::decompress_to_vec(packed).expect("the build script packed it");
     let mut files = BTreeMap::new();
     let mut rest = &archive[..];
     while let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
@@ -375,7 +526,9 @@ static SHIPPED_FILES: LazyLock<BTreeMap<String, Vec<u8>>> = LazyLock::new(|| {
 
 /// A file in the folder `scenarios` takes precedence over the shipped file with the same name.
 pub(super) fn find_shipped_file_content(path: &Path) -> Option<&'static [u8]> {
-    SHIPPED_FILES.get(&strip_scenarios_folder(path)?).map(Vec::as_slice)
+    SHIPPED_FILES
+        .get(&strip_scenarios_folder(path)?)
+        .map(Vec::as_slice)
 }
 
 fn is_shipped_file(path: &Path) -> bool {
@@ -383,15 +536,22 @@ fn is_shipped_file(path: &Path) -> bool {
 }
 
 fn list_shipped_scenarios(folder: &str) -> impl Iterator<Item = &'static str> {
-    let names = SHIPPED_FILES.keys().filter_map(|name| name.strip_suffix(".toml"));
-    let is_below = move |name: &&str| name.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
+    let names = SHIPPED_FILES
+        .keys()
+        .filter_map(|name| name.strip_suffix(".toml"));
+    let is_below = move |name: &&str| {
+        name.strip_prefix(folder)
+            .is_some_and(|rest| rest.starts_with('/'))
+    };
     names.filter(move |name| folder.is_empty() || is_below(name))
 }
 
 /// The path `/home/scenarios/raft/storm.toml` becomes `raft/storm.toml`.
 fn strip_scenarios_folder(path: &Path) -> Option<String> {
     let parts = path.components().filter(|part| *part != Component::CurDir);
-    let parts: Vec<_> = parts.map(|part| part.as_os_str().to_string_lossy()).collect();
+    let parts: Vec<_> = parts
+        .map(|part| part.as_os_str().to_string_lossy())
+        .collect();
     let home = parts.iter().rposition(|part| part == SCENARIOS_FOLDER)?;
     Some(parts[home + 1..].join("/"))
 }
@@ -402,7 +562,11 @@ mod tests {
 
     #[test]
     fn normalized_path_has_no_redundant_parts() {
-        let normalized = |path| normalize_path(Path::new(path)).to_string_lossy().into_owned();
+        let normalized = |path| {
+            normalize_path(Path::new(path))
+                .to_string_lossy()
+                .into_owned()
+        };
         assert_eq!(normalized("a/../b.toml"), "b.toml");
         assert_eq!(normalized("./a/./b/../../c.toml"), "c.toml");
         assert_eq!(normalized("../a.toml"), "../a.toml");
@@ -415,9 +579,19 @@ mod tests {
         let root = Path::new(env!("CARGO_MANIFEST_DIR"));
         for name in ["raft/leader-partition.toml", "wan/gcp.csv"] {
             let path = Path::new(SCENARIOS_FOLDER).join(name);
-            assert_eq!(find_shipped_file_content(&path), Some(&std::fs::read(root.join(&path)).unwrap()[..]));
-            assert_eq!(find_shipped_file_content(&root.join(&path)), find_shipped_file_content(&path));
-            assert_eq!(find_shipped_file_content(Path::new(name)), None, "the path lacks the folder");
+            assert_eq!(
+                find_shipped_file_content(&path),
+                Some(&std::fs::read(root.join(&path)).unwrap()[..])
+            );
+            assert_eq!(
+                find_shipped_file_content(&root.join(&path)),
+                find_shipped_file_content(&path)
+            );
+            assert_eq!(
+                find_shipped_file_content(Path::new(name)),
+                None,
+                "the path lacks the folder"
+            );
         }
         assert!(
             list_shipped_scenarios("raft").count() > 5

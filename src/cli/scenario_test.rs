@@ -11,7 +11,8 @@ use super::{regressions, scenario_file};
 use crate::base::{ForkedSeed, Seed};
 use crate::registry::Registry;
 use crate::sweep::{
-    Ending, EventCoverage, Interrupt, RegressionSeed, RunFunction, count_available_threads, in_order,
+    Ending, EventCoverage, Interrupt, RegressionSeed, RunFunction, count_available_threads,
+    in_order,
 };
 
 /// A test that runs a scenario with many seeds. [`Registry::test`] creates it.
@@ -28,7 +29,8 @@ pub struct ScenarioTest<'r> {
 const SEED_VARIABLE: &str = "ATROPOS_SEED";
 
 impl Registry {
-    /// Creates a test of a scenario file. The scenario path is relative to the folder of `Cargo.toml`.
+    /// Creates a test of a scenario file. The scenario path is relative to the folder of
+    /// `Cargo.toml`.
     ///
     /// ```
     /// # let registry = atropos::registry::Registry::builtin();
@@ -36,7 +38,12 @@ impl Registry {
     /// registry.test("scenarios/raft/steady.toml").add_setting("duration='5s'").seeds(0..5).check();
     /// ```
     pub fn test(&self, scenario: &str) -> ScenarioTest<'_> {
-        ScenarioTest { registry: self, scenario: scenario.to_owned(), set: Vec::new(), seeds: 0..100 }
+        ScenarioTest {
+            registry: self,
+            scenario: scenario.to_owned(),
+            set: Vec::new(),
+            seeds: 0..100,
+        }
     }
 }
 
@@ -52,15 +59,16 @@ impl ScenarioTest<'_> {
         self
     }
 
-    /// Runs all seeds, beginning with the seeds that failed in earlier tests. The environment variable
-    /// `ATROPOS_SEED` selects a single seed.
+    /// Runs all seeds, beginning with the seeds that failed in earlier tests. The environment
+    /// variable `ATROPOS_SEED` selects a single seed.
     ///
     /// # Panics
-    /// The function panics if a run fails. The panic message contains the seed, the reason, and the commands
-    /// that repeat the run. The regressions file receives the failing seed, unless the test uses
-    /// [`add_setting`](Self::add_setting) or the scenario expects a failure. The function also panics if more
-    /// than 5 % of the runs are inconclusive, for example because they reached a limit. Each event that the
-    /// scenario requires with `[[expect]] sometimes` must occur in at least one run.
+    /// The function panics if a run fails. The panic message contains the seed, the reason, and the
+    /// commands that repeat the run. The regressions file receives the failing seed, unless the
+    /// test uses [`add_setting`](Self::add_setting) or the scenario expects a failure. The function
+    /// also panics if more than 5 % of the runs are inconclusive, for example because they reached
+    /// a limit. Each event that the scenario requires with `[[expect]] sometimes` must occur in at
+    /// least one run.
     #[track_caller]
     pub fn check(self) {
         if let Err(message) = self.run_until_first_failure() {
@@ -69,84 +77,133 @@ impl ScenarioTest<'_> {
     }
 
     fn run_until_first_failure(&self) -> Result<(), String> {
-        let ScenarioTest { registry, scenario: named, set, seeds } = self;
+        let ScenarioTest {
+            registry,
+            scenario: named,
+            set,
+            seeds,
+        } = self;
         let describe = |failure: CommandError| {
             let mut text = Vec::new();
             failure.write_error_message(&mut text, ExitCode::Usage);
             anstream::adapter::strip_str(&String::from_utf8_lossy(&text)).to_string()
         };
-        let scenario = scenario_file::load_scenario(&registry.specs(), named, set).map_err(describe)?;
+        let scenario =
+            scenario_file::load_scenario(&registry.specs(), named, set).map_err(describe)?;
         let file = regressions::find_regressions_file(None, named, &scenario);
-        let known = file.as_deref().map(regressions::read).transpose().map_err(describe)?.unwrap_or_default();
+        let known = file
+            .as_deref()
+            .map(regressions::read)
+            .transpose()
+            .map_err(describe)?
+            .unwrap_or_default();
         let selected = read_seed_from_environment()?;
         let saved = known.iter().map(RegressionSeed::forked_seed);
         let seeds: Vec<ForkedSeed> = match selected.clone() {
             Some(seed) => vec![seed],
-            None => saved.chain(seeds.clone().map(|seed| Seed(seed).into())).collect(),
+            None => saved
+                .chain(seeds.clone().map(|seed| Seed(seed).into()))
+                .collect(),
         };
 
-        let runner: RunFunction<'_> = &|scenario, seed, watcher| registry.run(scenario, seed, watcher);
+        let runner: RunFunction<'_> =
+            &|scenario, seed, watcher| registry.run(scenario, seed, watcher);
         let run_seed = |index: u64| {
-            FinishedRun::run_seed(runner, &scenario, &seeds[index as usize], false, &Interrupt::default())
-                .expect("nothing interrupts the run")
+            FinishedRun::run_seed(
+                runner,
+                &scenario,
+                &seeds[index as usize],
+                false,
+                &Interrupt::default(),
+            )
+            .expect("nothing interrupts the run")
         };
         let mut observations: Vec<_> = scenario.sometimes.iter().map(EventCoverage::new).collect();
-        let (mut unknown, mut first_unknown, mut has_expected_violation, mut failed) = (0, None, false, None);
-        let result = in_order(seeds.len() as u64, count_available_threads(), run_seed, |_, run| {
-            if run.code == ExitCode::Unknown {
-                unknown += 1;
-                first_unknown.get_or_insert_with(|| (run.outcome.forked_seed(), run.format_summary_line()));
-            }
-            let events = observations.iter_mut().zip(&run.results.sometimes);
-            events
-                .filter(|(_, event)| event.seen)
-                .for_each(|(count, _)| count.add(run.outcome.forked_seed()));
-            let record = create_run_record(&run);
-            has_expected_violation |= record.ending == Ending::Wanted;
-            if !record.ending.is_failure() {
-                return Ok(());
-            }
-            failed = Some((run, record));
-            // After this error, `in_order` starts no further runs.
-            Err(io::Error::other("a seed failed"))
-        });
+        let (mut unknown, mut first_unknown, mut has_expected_violation, mut failed) =
+            (0, None, false, None);
+        let result = in_order(
+            seeds.len() as u64,
+            count_available_threads(),
+            run_seed,
+            |_, run| {
+                if run.code == ExitCode::Unknown {
+                    unknown += 1;
+                    first_unknown.get_or_insert_with(|| {
+                        (run.outcome.forked_seed(), run.format_summary_line())
+                    });
+                }
+                let events = observations.iter_mut().zip(&run.results.sometimes);
+                events
+                    .filter(|(_, event)| event.seen)
+                    .for_each(|(count, _)| count.add(run.outcome.forked_seed()));
+                let record = create_run_record(&run);
+                has_expected_violation |= record.ending == Ending::Wanted;
+                if !record.ending.is_failure() {
+                    return Ok(());
+                }
+                failed = Some((run, record));
+                // After this error, `in_order` starts no further runs.
+                Err(io::Error::other("a seed failed"))
+            },
+        );
         let Some((run, record)) = failed else {
             result.map_err(|error| error.to_string())?;
             // A single seed from `ATROPOS_SEED` need not contain every expected event.
-            let missing = observations.iter().filter(|event| event.runs == 0 && selected.is_none());
+            let missing = observations
+                .iter()
+                .filter(|event| event.runs == 0 && selected.is_none());
             let missing: Vec<String> = missing.map(EventCoverage::to_string).collect();
             let runs = seeds.len();
-            let is_conclusive = has_expected_violation || (runs - unknown) as f64 >= MIN_VALID * runs as f64;
+            let is_conclusive =
+                has_expected_violation || (runs - unknown) as f64 >= MIN_VALID * runs as f64;
             return match first_unknown {
                 Some((seed, reason)) if !is_conclusive => Err(format!(
-                    "{named}: inconclusive runs: {unknown} of {runs}, and a test needs {} % valid runs. \
-                     Seed {seed}: {reason}",
+                    "{named}: inconclusive runs: {unknown} of {runs}, and a test needs {} % \
+                     valid runs. Seed {seed}: {reason}",
                     100.0 * MIN_VALID
                 )),
                 _ if missing.is_empty() => Ok(()),
-                _ => Err(format!("{named}: no seed fails, but never observed: {}", missing.join(", "))),
+                _ => Err(format!(
+                    "{named}: no seed fails, but never observed: {}",
+                    missing.join(", ")
+                )),
             };
         };
         let (seed, reason) = (run.outcome.forked_seed(), run.format_summary_line());
         let why = match file {
-            Some(file) => regressions::add(&file, &record, &scenario).err().map(describe),
+            Some(file) => regressions::add(&file, &record, &scenario)
+                .err()
+                .map(describe),
             None => regressions::explain_missing_regressions_file(&scenario)
                 .and_then(|_| (!set.is_empty()).then(|| "the test uses `add_setting`".to_owned())),
         };
-        let note = why.map_or(String::new(), |why| format!("\n  not added to the regressions file: {why}"));
+        let note = why.map_or(String::new(), |why| {
+            format!("\n  not added to the regressions file: {why}")
+        });
         let path = quote_file_name(named);
-        let set: String = set.iter().map(|set| format!(" --set {}", quote_for_shell(set))).collect();
+        let set: String = set
+            .iter()
+            .map(|set| format!(" --set {}", quote_for_shell(set)))
+            .collect();
         Err(format!(
-            "{named}: seed {seed} fails. {reason}\n  run this seed again: {SEED_VARIABLE}={seed} cargo test\n  \
-             show its events:     cargo run -- replay {path}{set} --seed {seed}{note}"
+            "{named}: seed {seed} fails. {reason}\n  run this seed again: {SEED_VARIABLE}={seed} \
+             cargo test\n  show its events:     cargo run -- replay {path}{set} --seed \
+             {seed}{note}"
         ))
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the variable selects a seed, and does not change its run")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the variable selects a seed, and does not change its run"
+)]
 fn read_seed_from_environment() -> Result<Option<ForkedSeed>, String> {
-    let Ok(text) = std::env::var(SEED_VARIABLE) else { return Ok(None) };
-    text.parse().map(Some).map_err(|why| format!("invalid seed in the variable {SEED_VARIABLE}: {why}"))
+    let Ok(text) = std::env::var(SEED_VARIABLE) else {
+        return Ok(None);
+    };
+    text.parse()
+        .map(Some)
+        .map_err(|why| format!("invalid seed in the variable {SEED_VARIABLE}: {why}"))
 }
 
 #[cfg(test)]
@@ -158,39 +215,75 @@ mod tests {
 
     #[test]
     fn failure_message_has_seed_and_replay_command() {
-        let folder = std::env::temp_dir().join(format!("atropos-{}-scenario-test", std::process::id()));
+        let folder =
+            std::env::temp_dir().join(format!("atropos-{}-scenario-test", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         let file = folder.join("forgets.toml");
         let text = "protocol = \"raft\"\nnodes = 3\nduration = \"20s\"\npreset = \"hell\"\n";
         std::fs::write(&file, text).unwrap();
         let registry = Registry::builtin();
         let test = || registry.test(file.to_str().unwrap());
-        assert_eq!(test().add_setting("bugs=[]").seeds(0..3).run_until_first_failure(), Ok(()));
+        assert_eq!(
+            test()
+                .add_setting("bugs=[]")
+                .seeds(0..3)
+                .run_until_first_failure(),
+            Ok(())
+        );
         let message = test()
             .add_setting("bugs=[\"raft/repeats-commands\"]")
             .seeds(0..50)
             .run_until_first_failure()
             .unwrap_err();
-        assert!(message.contains(" fails. ") && message.contains("ATROPOS_SEED=0x"), "{message}");
+        assert!(
+            message.contains(" fails. ") && message.contains("ATROPOS_SEED=0x"),
+            "{message}"
+        );
         assert!(
             message.ends_with("\n  not added to the regressions file: the test uses `add_setting`"),
             "{message}"
         );
-        assert!(test().add_setting("nodse=3").run_until_first_failure().unwrap_err().contains("`nodes`"));
+        assert!(
+            test()
+                .add_setting("nodse=3")
+                .run_until_first_failure()
+                .unwrap_err()
+                .contains("`nodes`")
+        );
         std::fs::remove_dir_all(folder).unwrap();
     }
 
     #[test]
     fn too_many_inconclusive_runs_fail_the_test() {
-        let file = std::env::temp_dir().join(format!("atropos-{}-limited.toml", std::process::id()));
+        let file =
+            std::env::temp_dir().join(format!("atropos-{}-limited.toml", std::process::id()));
         std::fs::write(&file, "protocol = 'limited'").unwrap();
         let limited = Protocol::new("limited", "Six seeds reach a limit.", |_, seed, _| {
-            let verdict = if seed.0 < 6 { Verdict::Unknown } else { Verdict::Valid };
-            let check = CheckResult { name: LIMITS, verdict, detail: Some("cut short".to_owned()), at: None };
-            Outcome { seed, verdict, checks: vec![check], ..Outcome::default() }
+            let verdict = if seed.0 < 6 {
+                Verdict::Unknown
+            } else {
+                Verdict::Valid
+            };
+            let check = CheckResult {
+                name: LIMITS,
+                verdict,
+                detail: Some("cut short".to_owned()),
+                at: None,
+            };
+            Outcome {
+                seed,
+                verdict,
+                checks: vec![check],
+                ..Outcome::default()
+            }
         });
         let registry = Registry::builtin().with(limited);
-        let test = |seeds| registry.test(file.to_str().unwrap()).seeds(seeds).run_until_first_failure();
+        let test = |seeds| {
+            registry
+                .test(file.to_str().unwrap())
+                .seeds(seeds)
+                .run_until_first_failure()
+        };
         assert_eq!(test(1..101), Ok(()), "95 % of the runs are valid");
         let message = test(0..100).unwrap_err();
         let expected = "inconclusive runs: 6 of 100, and a test needs 95 % valid runs. \
@@ -201,18 +294,30 @@ mod tests {
 
     #[test]
     fn test_fails_if_expected_event_never_occurs() {
-        let file = std::env::temp_dir().join(format!("atropos-{}-sometimes.toml", std::process::id()));
-        let panics = Protocol::new("panics", "A protocol that panics.", |_, _, _| panic!("always"));
+        let file =
+            std::env::temp_dir().join(format!("atropos-{}-sometimes.toml", std::process::id()));
+        let panics = Protocol::new("panics", "A protocol that panics.", |_, _, _| {
+            panic!("always")
+        });
         let registry = Registry::builtin().with(panics);
         let test = |protocol: &str, event: &str, more: &str| {
             let text = format!(
-                "protocol = '{protocol}'\nduration = '2s'\nexpect = [{{ sometimes = '{event}' }}]\n{more}"
+                "protocol = '{protocol}'\n\
+                 duration = '2s'\n\
+                 expect = [{{ sometimes = '{event}' }}]\n\
+                 {more}"
             );
             std::fs::write(&file, text).unwrap();
-            registry.test(file.to_str().unwrap()).seeds(0..3).run_until_first_failure()
+            registry
+                .test(file.to_str().unwrap())
+                .seeds(0..3)
+                .run_until_first_failure()
         };
         let message = test("raft", "crashes", "").unwrap_err();
-        assert!(message.ends_with("no seed fails, but never observed: `crashes`"), "{message}");
+        assert!(
+            message.ends_with("no seed fails, but never observed: `crashes`"),
+            "{message}"
+        );
         let crash = "faults = [{ kind = 'crash', target = 0, at = '1s' }]";
         assert_eq!(test("raft", "crashes", crash), Ok(()));
         assert_eq!(test("panics", "invalid", ""), Ok(()));

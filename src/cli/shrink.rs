@@ -1,4 +1,5 @@
-//! `atropos shrink`: writes a small scenario that fails for the same reason as a seed, and reports why it fails.
+//! `atropos shrink`: writes a small scenario that fails for the same reason as a seed, and reports
+//! why it fails.
 
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
@@ -37,13 +38,15 @@ pub(super) struct ShrinkArguments {
     /// Scenario file, or the name of a shipped scenario such as hunt/raft
     #[arg(value_name = "SCENARIO")]
     scenario: String,
-    /// Failing seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default: from the scenario]
+    /// Failing seed, decimal or hexadecimal, or a seed with forks from a guided sweep [default:
+    /// from the scenario]
     #[arg(long, value_name = "N")]
     seed: Option<ForkedSeed>,
     /// Override a value of the scenario, as in network.loss=0.05. Can be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Stop the search after this much real time, such as 30s, and keep the smallest scenario so far
+    /// Stop the search after this much real time, such as 30s, and keep the smallest scenario so
+    /// far
     #[arg(long = "for", value_name = "TIME", value_parser = parse_simulated_time)]
     time: Option<SimTime>,
     /// Limit the search to N million simulated events. A higher limit can find a smaller scenario
@@ -79,8 +82,9 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     // A folder that cannot be written must not waste the search.
     let mut batch = FileBatch::new(&folder)?;
     let mut scenario_file = batch.open(SCENARIO)?;
-    if let Some(name) =
-        [SCENARIO, results_folder::TIMELINE, REPORT].iter().find(|name| folder.join(name).is_dir())
+    if let Some(name) = [SCENARIO, results_folder::TIMELINE, REPORT]
+        .iter()
+        .find(|name| folder.join(name).is_dir())
     {
         let error = io::Error::new(ErrorKind::IsADirectory, "there is a folder of that name");
         return Err(batch.create_file_error(name, error).into());
@@ -90,26 +94,46 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let shrunk = search_with_progress(args, (&scenario, &files), &outcome, watch, session)?;
     let small = read_variant(session.protocols, &scenario.name, &files, &shrunk.text)
         .map_err(CommandError::Scenario)?;
-    let run = run_guarded(session.runner, &small, small.seed, &mut (), &Interrupt::default())?;
+    let run = run_guarded(
+        session.runner,
+        &small,
+        small.seed,
+        &mut (),
+        &Interrupt::default(),
+    )?;
     let (size, cost) = shrink::measure_run(&small, &run);
     if let Some(saved) = saved.filter(|saved| saved.cost < cost) {
         let note = format!(
-            "The saved scenario ({}) is smaller than the result of this search ({size}), and stays.\n\
-             To replace it, remove the folder {}.\n\n",
+            "The saved scenario ({}) is smaller than the result of this search ({size}), and \
+             stays.\n\
+             To replace it, remove the folder {}.\n\
+             \n",
             saved.size,
             folder.display()
         );
         let mut report = saved.report;
         report["kept_saved_result"] = true.into();
-        return print_result(args, &folder, report, &note, watch.elapsed_seconds(), session);
+        return print_result(
+            args,
+            &folder,
+            report,
+            &note,
+            watch.elapsed_seconds(),
+            session,
+        );
     }
 
     let text = copy_referenced_files(shrunk.text.clone(), &files, &mut batch)?;
-    let written = scenario_file.write_all(text.as_bytes()).and_then(|()| scenario_file.flush());
+    let written = scenario_file
+        .write_all(text.as_bytes())
+        .and_then(|()| scenario_file.flush());
     written.map_err(|error| batch.create_file_error(SCENARIO, error))?;
     let timeline = Timeline::record_again(session.runner, &small, &run, &|| true);
     let explanation = timeline.explain_failure(&run);
-    let notes = PageNotes { sections: shrunk.list_findings(), failure_share: shrunk.list_failure_shares() };
+    let notes = PageNotes {
+        sections: shrunk.list_findings(),
+        failure_share: shrunk.list_failure_shares(),
+    };
     batch.write(results_folder::TIMELINE, |file| {
         file.write_all(timeline.render_page(&run, &notes).as_bytes())
     })?;
@@ -133,7 +157,11 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     batch.save_files()?;
 
     let seconds = watch.elapsed_seconds();
-    let details = if session.quiet { String::new() } else { shrunk.format_report(&explanation, seconds) };
+    let details = if session.quiet {
+        String::new()
+    } else {
+        shrunk.format_report(&explanation, seconds)
+    };
     print_result(args, &folder, report, &details, seconds, session)
 }
 
@@ -145,7 +173,8 @@ struct SavedResult {
     cost: f64,
 }
 
-/// Returns `None` unless `folder` has a scenario that was shrunk from `original`, and still fails like `outcome`.
+/// Returns `None` unless `folder` has a scenario that was shrunk from `original`, and still fails
+/// like `outcome`.
 fn read_saved_result(
     folder: &Path,
     original: &Scenario,
@@ -158,21 +187,33 @@ fn read_saved_result(
     else {
         return Ok(None);
     };
-    let report = fs::read(folder.join(REPORT)).ok().and_then(|text| serde_json::from_slice(&text).ok());
+    let report = fs::read(folder.join(REPORT))
+        .ok()
+        .and_then(|text| serde_json::from_slice(&text).ok());
     let report = Value::Object(report.unwrap_or_default());
 
     // The reports of earlier versions have no `settings`.
     let has_same_origin = match report["settings"].as_str() {
-        Some(settings) => original.list_fingerprints().iter().any(|own| own == settings),
+        Some(settings) => original
+            .list_fingerprints()
+            .iter()
+            .any(|own| own == settings),
         None => {
-            saved.protocol == original.protocol && saved.bugs.iter().all(|bug| original.bugs.contains(bug))
+            saved.protocol == original.protocol
+                && saved.bugs.iter().all(|bug| original.bugs.contains(bug))
         }
     };
     if !has_same_origin {
         return Ok(None);
     }
 
-    let run = run_guarded(session.runner, &saved, saved.seed, &mut (), &session.interrupt)?;
+    let run = run_guarded(
+        session.runner,
+        &saved,
+        saved.seed,
+        &mut (),
+        &session.interrupt,
+    )?;
     let (size, cost) = shrink::measure_run(&saved, &run);
     let has_same_reason = shrink::find_reason(&run) == shrink::find_reason(outcome);
     Ok(has_same_reason.then_some(SavedResult { report, size, cost }))
@@ -194,13 +235,19 @@ fn print_result(
         session.write_json(&report)?;
     }
 
-    let command = format!("{} run {}", find_program_name(), quote_file_name(&path.to_string_lossy()));
+    let command = format!(
+        "{} run {}",
+        find_program_name(),
+        quote_file_name(&path.to_string_lossy())
+    );
     let page = folder.join(results_folder::TIMELINE).display().to_string();
     let out = session.choose_output_stream();
     out.write_all(details.as_bytes())?;
-    for (label, text) in
-        [("scenario  ", path.display().to_string()), ("timeline  ", page), ("run       ", command)]
-    {
+    for (label, text) in [
+        ("scenario  ", path.display().to_string()),
+        ("timeline  ", page),
+        ("run       ", command),
+    ] {
         writeln!(out, "{}{text}", style_text(FAINT, label))?;
     }
     Ok(())
@@ -214,17 +261,27 @@ fn search_with_progress(
     session: &CommandContext,
 ) -> Result<ShrunkScenario> {
     let (protocols, max_work) = (session.protocols, args.effort * MILLION);
-    let bar = if session.quiet { ProgressBar::hidden() } else { ProgressBar::new(max_work) };
+    let bar = if session.quiet {
+        ProgressBar::hidden()
+    } else {
+        ProgressBar::new(max_work)
+    };
     bar.set_style(
-        ProgressStyle::with_template("{wide_bar} {msg}").unwrap_or_else(|_| ProgressStyle::default_bar()),
+        ProgressStyle::with_template("{wide_bar} {msg}")
+            .unwrap_or_else(|_| ProgressStyle::default_bar()),
     );
     let environment = Environment {
         runner: session.runner,
         read: &|text| read_variant(protocols, &scenario.name, files, text).ok(),
-        threads: args.threads.map_or_else(count_available_threads, usize::from),
+        threads: args
+            .threads
+            .map_or_else(count_available_threads, usize::from),
         max_work,
         interrupt: &session.interrupt,
-        elapsed_share: &|| args.time.map_or(0.0, |time| watch.elapsed_seconds() / time.as_secs_f64()),
+        elapsed_share: &|| {
+            args.time
+                .map_or(0.0, |time| watch.elapsed_seconds() / time.as_secs_f64())
+        },
         report_progress: &|progress| match progress {
             Progress::Searching { runs, work, size } => {
                 bar.set_position(work);
@@ -237,9 +294,11 @@ fn search_with_progress(
     bar.finish_and_clear();
     shrunk.ok_or_else(|| match session.interrupt.is_interrupted() {
         true => CommandError::Interrupted,
-        false => "the failure disappears when the settings of the seed are written as a scenario file"
-            .to_owned()
-            .into(),
+        false => {
+            "the failure disappears when the settings of the seed are written as a scenario file"
+                .to_owned()
+                .into()
+        }
     })
 }
 
@@ -249,19 +308,35 @@ fn read_variant(
     files: &ReferencedFiles,
     text: &str,
 ) -> Result<Scenario, Diagnostics> {
-    let open =
-        |name: &str, _: &str| files.get(name).cloned().ok_or_else(|| "there is no such file".to_owned());
-    let source = Source { path: SCENARIO, name: name.to_owned(), text: text.as_bytes() };
+    let open = |name: &str, _: &str| {
+        files
+            .get(name)
+            .cloned()
+            .ok_or_else(|| "there is no such file".to_owned())
+    };
+    let source = Source {
+        path: SCENARIO,
+        name: name.to_owned(),
+        text: text.as_bytes(),
+    };
     Reader::new(protocols).opener(&open).read(source)
 }
 
-/// Copies the files that `text` refers to, such as a latency matrix. Returns the text with the names of the copies.
-fn copy_referenced_files(mut text: String, files: &ReferencedFiles, batch: &mut FileBatch) -> Result<String> {
+/// Copies the files that `text` refers to, such as a latency matrix. Returns the text with the
+/// names of the copies.
+fn copy_referenced_files(
+    mut text: String,
+    files: &ReferencedFiles,
+    batch: &mut FileBatch,
+) -> Result<String> {
     for (number, (name, file)) in files.iter().enumerate() {
         let quoted = format!("{name:?}");
         if text.contains(&quoted) {
             // Files from different folders can have the same name.
-            let copy = format!("{number}-{}", Path::new(name).file_name().unwrap_or_default().display());
+            let copy = format!(
+                "{number}-{}",
+                Path::new(name).file_name().unwrap_or_default().display()
+            );
             batch.write(&copy, |out| out.write_all(&file.text))?;
             text = text.replace(&quoted, &format!("{copy:?}"));
         }
@@ -269,8 +344,8 @@ fn copy_referenced_files(mut text: String, files: &ReferencedFiles, batch: &mut 
     Ok(text)
 }
 
-/// Returns `None` if the run differs from a second run, or from a recorded run in the folder `results`. The function
-/// then prints the first event that differs.
+/// Returns `None` if the run differs from a second run, or from a recorded run in the folder
+/// `results`. The function then prints the first event that differs.
 fn reproduce_failure(
     scenario: &Scenario,
     seed: &ForkedSeed,
@@ -279,7 +354,10 @@ fn reproduce_failure(
 ) -> Result<Option<Outcome>> {
     let (outcome, difference) = run_twice(session.runner, scenario, seed.seed, &session.interrupt)?;
     if let Some(difference) = difference {
-        writeln!(session.err, "Seed {seed} cannot be shrunk, because the protocol is not deterministic.")?;
+        writeln!(
+            session.err,
+            "Seed {seed} cannot be shrunk, because the protocol is not deterministic."
+        )?;
         report_nondeterminism(&difference, session.err)?;
         return Ok(None);
     }
@@ -288,20 +366,45 @@ fn reproduce_failure(
     }
     let folder = results.join(seed.to_string());
     let earlier = results_folder::read_earlier_run(&folder, scenario);
-    let verdict = format!("seed {seed} does not fail: its verdict is `{}`", outcome.verdict);
+    let verdict = format!(
+        "seed {seed} does not fail: its verdict is `{}`",
+        outcome.verdict
+    );
     if earlier.note.is_some() {
-        let hint = format!("the run in {} had other settings; repeat its `--set` options", folder.display());
+        let hint = format!(
+            "the run in {} had other settings; repeat its `--set` options",
+            folder.display()
+        );
         return Err(format!("{verdict}\n{hint}").into());
     }
-    if earlier.digest.is_none_or(|digest| digest == outcome.digest.to_string()) {
+    if earlier
+        .digest
+        .is_none_or(|digest| digest == outcome.digest.to_string())
+    {
         return Err(format!("{verdict}\n`atropos sweep` finds failing seeds").into());
     }
     let trail = fs::read(folder.join(results_folder::TRAIL)).unwrap_or_default();
-    let mut finder = DifferenceFinder { recorder: EventDigestRecorder::new(trail), lines: Vec::new() };
-    run_guarded(session.runner, scenario, seed.seed, &mut finder, &session.interrupt)?;
-    writeln!(session.err, "The {verdict}. The program has changed since the run in {}.", folder.display())?;
+    let mut finder = DifferenceFinder {
+        recorder: EventDigestRecorder::new(trail),
+        lines: Vec::new(),
+    };
+    run_guarded(
+        session.runner,
+        scenario,
+        seed.seed,
+        &mut finder,
+        &session.interrupt,
+    )?;
+    writeln!(
+        session.err,
+        "The {verdict}. The program has changed since the run in {}.",
+        folder.display()
+    )?;
     if let Some(event) = finder.recorder.find_first_different_event() {
-        writeln!(session.err, "The first event that differs is event {event}:")?;
+        writeln!(
+            session.err,
+            "The first event that differs is event {event}:"
+        )?;
         let mut lines = finder.lines.iter().filter(|line| line.event == event);
         lines.try_for_each(|line| writeln!(session.err, "{}", format_trace_line(line)))?;
     }

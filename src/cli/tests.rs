@@ -16,14 +16,21 @@ use crate::scenario::Scenario;
 fn run_with_changing_seeds(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     static RUNS: AtomicU64 = AtomicU64::new(0);
     let run = RUNS.fetch_add(1, Ordering::Relaxed);
-    Outcome { seed, ..registry::run(scenario, Seed(run), watcher) }
+    Outcome {
+        seed,
+        ..registry::run(scenario, Seed(run), watcher)
+    }
 }
 
 fn run_with_panic(_: &Scenario, _: Seed, _: &mut dyn Watcher) -> Outcome {
     panic!("a leader\nwithout a term")
 }
 
-fn execute_command_with_runner(name: &str, runner: RunFunction<'_>, args: &[&str]) -> (ExitCode, String) {
+fn execute_command_with_runner(
+    name: &str,
+    runner: RunFunction<'_>,
+    args: &[&str],
+) -> (ExitCode, String) {
     let folder = create_test_folder(name);
     let result = execute_command_in_folder(&folder, runner, &Interrupt::default(), args);
     std::fs::remove_dir_all(folder).unwrap();
@@ -33,8 +40,11 @@ fn execute_command_with_runner(name: &str, runner: RunFunction<'_>, args: &[&str
 fn create_test_folder(name: &str) -> PathBuf {
     let folder = std::env::temp_dir().join(format!("atropos-{}-{name}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
-    std::fs::write(folder.join("calm.toml"), "protocol = \"raft\"\nnodes = 3\nduration = \"300ms\"\n")
-        .unwrap();
+    std::fs::write(
+        folder.join("calm.toml"),
+        "protocol = \"raft\"\nnodes = 3\nduration = \"300ms\"\n",
+    )
+    .unwrap();
     folder
 }
 
@@ -45,7 +55,13 @@ fn execute_command_in_folder(
     args: &[&str],
 ) -> (ExitCode, String) {
     let file = folder.join("calm.toml");
-    let mut words = vec!["atropos", args[0], file.to_str().unwrap(), "--out", folder.to_str().unwrap()];
+    let mut words = vec![
+        "atropos",
+        args[0],
+        file.to_str().unwrap(),
+        "--out",
+        folder.to_str().unwrap(),
+    ];
     words.extend(&args[1..]);
     execute_command_line(&words, &[], runner, interrupt).unwrap()
 }
@@ -72,7 +88,10 @@ fn execute_command_line(
     };
     execute_command(&parsed.command, &mut session)?;
     let code = session.exit_code;
-    Ok((code, strip_str(&String::from_utf8(out).unwrap()).to_string()))
+    Ok((
+        code,
+        strip_str(&String::from_utf8(out).unwrap()).to_string(),
+    ))
 }
 
 /// The operation `offer` stores a number, and `read` returns the largest stored number.
@@ -105,26 +124,55 @@ fn commands_accept_registered_models() {
     let event = |kind: &str, f: &str, value: &str| {
         format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value}}}\n")
     };
-    let history =
-        [("invoke", "offer", "3"), ("ok", "offer", "3"), ("invoke", "read", "null"), ("ok", "read", "2")];
+    let history = [
+        ("invoke", "offer", "3"),
+        ("ok", "offer", "3"),
+        ("invoke", "read", "null"),
+        ("ok", "read", "2"),
+    ];
     let path = folder.join("history.jsonl");
-    std::fs::write(&path, history.map(|(kind, f, value)| event(kind, f, value)).concat()).unwrap();
+    std::fs::write(
+        &path,
+        history
+            .map(|(kind, f, value)| event(kind, f, value))
+            .concat(),
+    )
+    .unwrap();
     let own = Registry::builtin().with_model("maximum", "The largest number offered.", Maximum);
     let file = path.to_str().unwrap();
     for (words, expected) in [
         ("check FILE --model maximum", "Violation"),
         ("check FILE", "this program also has the model maximum"),
-        ("check FILE --model maximun", "this program also has the model maximum"),
-        ("check FILE --model maximum --initial 3", "supports neither --initial"),
-        ("check FILE --model maximum --level causal", "only linearizability can be checked"),
-        ("check FILE --model maximum --staleness", "only linearizability can be checked"),
+        (
+            "check FILE --model maximun",
+            "this program also has the model maximum",
+        ),
+        (
+            "check FILE --model maximum --initial 3",
+            "supports neither --initial",
+        ),
+        (
+            "check FILE --model maximum --level causal",
+            "only linearizability can be checked",
+        ),
+        (
+            "check FILE --model maximum --staleness",
+            "only linearizability can be checked",
+        ),
         ("list models", "The largest number offered."),
         ("explain maximum", "maximum: a model for `atropos check`"),
         ("completions bash", "owned-mutex maximum"),
     ] {
-        let words = words.split(' ').map(|word| if word == "FILE" { file } else { word });
+        let words = words
+            .split(' ')
+            .map(|word| if word == "FILE" { file } else { word });
         let words: Vec<&str> = ["atropos"].into_iter().chain(words).collect();
-        let text = match execute_command_line(&words, &own.models, &registry::run, &Interrupt::default()) {
+        let text = match execute_command_line(
+            &words,
+            &own.models,
+            &registry::run,
+            &Interrupt::default(),
+        ) {
             Ok((code, text)) => format!("{code:?} {text}"),
             Err(failure) => format!("{failure:?}"),
         };
@@ -140,7 +188,9 @@ fn models_have_unique_names() {
 }
 
 #[test]
-#[should_panic(expected = "scenarios have a key or section `nodes`, so no protocol can have this name")]
+#[should_panic(
+    expected = "scenarios have a key or section `nodes`, so no protocol can have this name"
+)]
 fn protocol_name_cannot_be_a_scenario_key() {
     let protocol = registry::Protocol::new("nodes", "", |_, _, _| unreachable!("nothing runs"));
     let _ = Registry::builtin().with(protocol);
@@ -151,18 +201,42 @@ fn names_declared_by_a_protocol_are_checked() {
     use crate::base::keys::{BugSwitch, CheckSpec, Key, KeyKind};
     use registry::Protocol;
 
-    const KEYS: &[Key] = &[Key::new("a", KeyKind::Bool, ""), Key::new("a", KeyKind::Text, "")];
-    const BUG: BugSwitch = BugSwitch { name: "other/a", doc: "" };
+    const KEYS: &[Key] = &[
+        Key::new("a", KeyKind::Bool, ""),
+        Key::new("a", KeyKind::Text, ""),
+    ];
+    const BUG: BugSwitch = BugSwitch {
+        name: "other/a",
+        doc: "",
+    };
     let create = |name| Protocol::new(name, "", |_, _, _| unreachable!("nothing runs"));
     let _ = Registry::builtin().with(create("other").with_bugs(&[BUG]));
     for (protocol, expected) in [
-        (create("My Protocol!"), "only letters, digits, `-` and `_`, found `My Protocol!`"),
-        (create("other").with_keys(KEYS), "`other` has two keys with the name `a`"),
-        (create("other").with_bugs(&[BUG, BUG]), "`other` has two bugs with the name `other/a`"),
-        (create("other").with_bugs(&[BugSwitch { name: "a", doc: "" }]), "begins with `other/`"),
-        (create("mine").with_bugs(&[BUG]), "the bug `other/a` needs a name that begins with `mine/`"),
         (
-            create("other").with_checks(&[CheckSpec { name: "durability", doc: "" }]),
+            create("My Protocol!"),
+            "only letters, digits, `-` and `_`, found `My Protocol!`",
+        ),
+        (
+            create("other").with_keys(KEYS),
+            "`other` has two keys with the name `a`",
+        ),
+        (
+            create("other").with_bugs(&[BUG, BUG]),
+            "`other` has two bugs with the name `other/a`",
+        ),
+        (
+            create("other").with_bugs(&[BugSwitch { name: "a", doc: "" }]),
+            "begins with `other/`",
+        ),
+        (
+            create("mine").with_bugs(&[BUG]),
+            "the bug `other/a` needs a name that begins with `mine/`",
+        ),
+        (
+            create("other").with_checks(&[CheckSpec {
+                name: "durability",
+                doc: "",
+            }]),
             "`other` has two checks with the name `durability`",
         ),
     ] {
@@ -187,10 +261,17 @@ fn interrupted_comparison_does_not_replace_complete_results() {
         registry::run(scenario, seed, watcher)
     };
     let (_, text) = execute_command_in_folder(&folder, &interrupted, &interrupt, &args);
-    assert!(text.contains("runs.csv is complete and is kept; the finished seeds are in "), "{text}");
+    assert!(
+        text.contains("runs.csv is complete and is kept; the finished seeds are in "),
+        "{text}"
+    );
     assert_eq!(["runs.csv", "compare.json"].map(read), complete);
     assert!(read("runs-part.csv").lines().count() > 1);
-    assert!(read("compare-part.json").replace(char::is_whitespace, "").contains("\"complete\":false"));
+    assert!(
+        read("compare-part.json")
+            .replace(char::is_whitespace, "")
+            .contains("\"complete\":false")
+    );
     // A complete comparison removes the results of an earlier interrupted comparison.
     execute_command_in_folder(&folder, &registry::run, &Interrupt::default(), &args);
     assert!(!folder.join("calm/runs-part.csv").exists());
@@ -199,35 +280,59 @@ fn interrupted_comparison_does_not_replace_complete_results() {
 
 #[test]
 fn check_determinism_reports_the_first_different_event() {
-    for args in [&["run", "--check-determinism"][..], &["run", "--check-determinism", "--seeds", "0..2"]] {
-        let (code, text) =
-            execute_command_with_runner(&format!("differ{}", args.len()), &run_with_changing_seeds, args);
+    for args in [
+        &["run", "--check-determinism"][..],
+        &["run", "--check-determinism", "--seeds", "0..2"],
+    ] {
+        let (code, text) = execute_command_with_runner(
+            &format!("differ{}", args.len()),
+            &run_with_changing_seeds,
+            args,
+        );
         assert_eq!(code, ExitCode::Mismatch, "{text}");
         assert!(text.contains("two runs differ first in event "), "{text}");
         assert!(text.contains("verdict  not deterministic"), "{text}");
     }
-    let (code, text) = execute_command_with_runner("same", &registry::run, &["run", "--check-determinism"]);
+    let (code, text) =
+        execute_command_with_runner("same", &registry::run, &["run", "--check-determinism"]);
     assert_eq!(code, ExitCode::Success);
     assert!(text.contains("verdict  valid, deterministic\n"), "{text}");
 }
 
 #[test]
 fn sweep_continues_after_a_panic() {
-    let (code, text) = execute_command_with_runner("panic", &run_with_panic, &["run", "--seeds", "0..3"]);
+    let (code, text) =
+        execute_command_with_runner("panic", &run_with_panic, &["run", "--seeds", "0..3"]);
     assert_eq!(code, ExitCode::Violation);
-    assert_eq!(text.matches("panic: after 0 events: a leader without a term").count(), 1, "{text}");
-    assert!(text.contains("3 seeds: 0 valid (0.0 %), 3 invalid (100.0 %)"), "{text}");
+    assert_eq!(
+        text.matches("panic: after 0 events: a leader without a term")
+            .count(),
+        1,
+        "{text}"
+    );
+    assert!(
+        text.contains("3 seeds: 0 valid (0.0 %), 3 invalid (100.0 %)"),
+        "{text}"
+    );
     assert!(
         text.contains("3 runs ended in a panic and are excluded from these medians and shares\n")
             && !text.contains("crashes"),
         "{text}"
     );
-    let (code, text) = execute_command_with_runner("panic1", &run_with_panic, &["run", "--seed", "9"]);
+    let (code, text) =
+        execute_command_with_runner("panic1", &run_with_panic, &["run", "--seed", "9"]);
     assert_eq!(code, ExitCode::Violation);
     let indent = " ".repeat("  panic  invalid  ".len());
-    let message =
-        format!("panic  invalid  after 0 events: a leader\n{indent}without a term (at src/cli/tests.rs:");
+    let message = format!(
+        "panic  invalid  after 0 events: a leader\n{indent}without a term (at src/cli/tests.rs:"
+    );
     assert!(text.contains(&message), "{text}");
-    assert!(text.contains("\nThe run ended in a panic after 0 events, digest "), "{text}");
-    assert!(!text.contains("no time") && !text.contains("fault counters"), "{text}");
+    assert!(
+        text.contains("\nThe run ended in a panic after 0 events, digest "),
+        "{text}"
+    );
+    assert!(
+        !text.contains("no time") && !text.contains("fault counters"),
+        "{text}"
+    );
 }

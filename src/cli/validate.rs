@@ -22,10 +22,14 @@ pub(super) struct ValidateArguments {
     pub(super) json: bool,
 }
 
-pub(super) fn validate_scenarios(args: &ValidateArguments, session: &mut CommandContext) -> Result<()> {
+pub(super) fn validate_scenarios(
+    args: &ValidateArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
     session.exit_code = ExitCode::Success;
     for file in &args.files {
-        let scenarios = scenario_file::read_scenarios_of_argument(session.protocols, file, &args.set);
+        let scenarios =
+            scenario_file::read_scenarios_of_argument(session.protocols, file, &args.set);
         let warnings = list_warnings(scenarios.as_deref().unwrap_or_default());
         let failure = scenarios.err();
         if failure.is_some() {
@@ -37,16 +41,25 @@ pub(super) fn validate_scenarios(args: &ValidateArguments, session: &mut Command
             writeln!(session.err, "{}", scenario_file::format_warning(warning))?;
         }
         if args.json {
-            let problems = failure.as_ref().map_or(Vec::new(), |failure| list_scenario_errors(file, failure));
+            let problems = failure
+                .as_ref()
+                .map_or(Vec::new(), |failure| list_scenario_errors(file, failure));
             session.write_json(&Json::Object(vec![
                 ("file", file.as_str().into()),
                 ("valid", failure.is_none().into()),
                 ("problems", Json::List(problems)),
-                ("warnings", Json::List(warnings.iter().map(convert_problem_to_json).collect())),
+                (
+                    "warnings",
+                    Json::List(warnings.iter().map(convert_problem_to_json).collect()),
+                ),
             ]))?;
         } else if failure.is_none() {
             let count = pluralize(warnings.len() as u64, "warning", "warnings");
-            let count = if warnings.is_empty() { String::new() } else { format!(" ({count})") };
+            let count = if warnings.is_empty() {
+                String::new()
+            } else {
+                format!(" ({count})")
+            };
             writeln!(session.out, "{file}: {}{count}", style_text(GOOD, "valid"))?;
         }
         if let Some(failure) = failure {
@@ -60,7 +73,10 @@ pub(super) fn validate_scenarios(args: &ValidateArguments, session: &mut Command
 /// Lists a warning once, even if several contestants have it.
 fn list_warnings(scenarios: &[(String, Scenario)]) -> Vec<LocatedError> {
     let mut warnings = Vec::new();
-    for warning in scenarios.iter().flat_map(|(_, scenario)| &scenario.warnings) {
+    for warning in scenarios
+        .iter()
+        .flat_map(|(_, scenario)| &scenario.warnings)
+    {
         if !warnings.contains(warning) {
             warnings.push(warning.clone());
         }
@@ -70,19 +86,31 @@ fn list_warnings(scenarios: &[(String, Scenario)]) -> Vec<LocatedError> {
 
 fn list_scenario_errors(file: &str, failure: &CommandError) -> Vec<Json> {
     match failure {
-        CommandError::Scenario(diagnostics) => {
-            diagnostics.problems().iter().map(convert_problem_to_json).collect()
-        }
+        CommandError::Scenario(diagnostics) => diagnostics
+            .problems()
+            .iter()
+            .map(convert_problem_to_json)
+            .collect(),
         CommandError::Input(message) => vec![create_problem_object(file, None, None, message)],
         CommandError::File(_) | CommandError::ClosedPipe | CommandError::Interrupted => Vec::new(),
     }
 }
 
 fn convert_problem_to_json(problem: &LocatedError) -> Json {
-    create_problem_object(&problem.path, Some(problem.line), Some(problem.column), &problem.message)
+    create_problem_object(
+        &problem.path,
+        Some(problem.line),
+        Some(problem.column),
+        &problem.message,
+    )
 }
 
-fn create_problem_object(path: &str, line: Option<usize>, column: Option<usize>, message: &str) -> Json {
+fn create_problem_object(
+    path: &str,
+    line: Option<usize>,
+    column: Option<usize>,
+    message: &str,
+) -> Json {
     Json::Object(vec![
         ("path", path.into()),
         ("line", line.into()),

@@ -4,7 +4,8 @@ use std::fmt;
 
 use crate::base::{SimDuration, SimTime};
 
-/// Deviation of a clock from the true rate, in parts per billion. A slow clock has a negative deviation.
+/// Deviation of a clock from the true rate, in parts per billion. A slow clock has a negative
+/// deviation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub struct DriftRate(pub i64);
 
@@ -26,8 +27,12 @@ impl fmt::Display for ClockChange {
         match self {
             ClockChange::Ahead(by) => write!(f, "step_clock ahead by {by}"),
             ClockChange::Back(by) => write!(f, "step_clock back by {by}"),
-            ClockChange::Drift(DriftRate(ppb @ 0..)) => write!(f, "drift_clock fast by {} ppm", ppb / 1_000),
-            ClockChange::Drift(DriftRate(ppb)) => write!(f, "drift_clock slow by {} ppm", -ppb / 1_000),
+            ClockChange::Drift(DriftRate(ppb @ 0..)) => {
+                write!(f, "drift_clock fast by {} ppm", ppb / 1_000)
+            }
+            ClockChange::Drift(DriftRate(ppb)) => {
+                write!(f, "drift_clock slow by {} ppm", -ppb / 1_000)
+            }
             ClockChange::Stop => f.write_str("stop_clock"),
         }
     }
@@ -63,13 +68,19 @@ const NEVER_IN_A_RUN: u64 = 1 << 60;
 
 impl Clock {
     pub(crate) fn new(ahead: SimDuration, oscillator: DriftRate, max_drift: Option<u64>) -> Self {
-        Clock { reading: SimTime::ZERO + ahead, oscillator, max_drift, ..Clock::default() }
+        Clock {
+            reading: SimTime::ZERO + ahead,
+            oscillator,
+            max_drift,
+            ..Clock::default()
+        }
     }
 
     /// `now` must not be earlier than `since`.
     pub(crate) fn calculate_clock_reading(&self, now: SimTime) -> SimTime {
         let passed = u128::from(now.since(self.since).as_ns());
-        self.reading + convert_ns_to_duration(passed * self.calculate_clock_rate() / BILLION as u128)
+        self.reading
+            + convert_ns_to_duration(passed * self.calculate_clock_rate() / BILLION as u128)
     }
 
     /// Returns the simulated time at which the clock will reach `reading` at its current rate.
@@ -83,7 +94,9 @@ impl Clock {
     }
 
     fn is_stopped(&self) -> bool {
-        self.active_faults.iter().any(|(_, change)| *change == ClockChange::Stop)
+        self.active_faults
+            .iter()
+            .any(|(_, change)| *change == ClockChange::Stop)
     }
 
     /// Returns the fault number for [`Clock::end_clock_fault`], or `None` for a clock step.
@@ -92,7 +105,9 @@ impl Clock {
         self.has_lost_time |= matches!(change, ClockChange::Back(_) | ClockChange::Stop);
         match change {
             ClockChange::Ahead(by) => self.reading += by,
-            ClockChange::Back(by) => self.reading = SimTime::ZERO + (self.reading.since(SimTime::ZERO) - by),
+            ClockChange::Back(by) => {
+                self.reading = SimTime::ZERO + (self.reading.since(SimTime::ZERO) - by)
+            }
             ClockChange::Drift(_) | ClockChange::Stop => {
                 self.latest_number += 1;
                 self.active_faults.push((self.latest_number, change));
@@ -104,16 +119,20 @@ impl Clock {
 
     pub(crate) fn end_clock_fault(&mut self, now: SimTime, number: u64) -> Option<ClockChange> {
         self.save_clock_reading(now);
-        self.active_faults.extract_if(.., |fault| fault.0 == number).next().map(|(_, change)| change)
+        self.active_faults
+            .extract_if(.., |fault| fault.0 == number)
+            .next()
+            .map(|(_, change)| change)
     }
 
     /// Returns true if [`clear_clock_faults`](Clock::clear_clock_faults) would change the clock.
     pub(crate) fn needs_correction(&self, now: SimTime) -> bool {
-        !self.active_faults.is_empty() || (self.has_lost_time && self.calculate_clock_reading(now) < now)
+        !self.active_faults.is_empty()
+            || (self.has_lost_time && self.calculate_clock_reading(now) < now)
     }
 
-    /// If a clock has stopped or was set back, the clock jumps to the true time. Errors caused by drift
-    /// or by a forward step remain, because a correction could break leases or delay timers.
+    /// If a clock has stopped or was set back, the clock jumps to the true time. Errors caused by
+    /// drift or by a forward step remain, because a correction could break leases or delay timers.
     pub(crate) fn clear_clock_faults(&mut self, now: SimTime) {
         self.save_clock_reading(now);
         self.active_faults.clear();
@@ -122,8 +141,8 @@ impl Clock {
         }
     }
 
-    /// Corrects the clock as NTP does (RFC 5905, §11.3 and §12). Each change of the rate lasts for one
-    /// `interval`. `error` is the error of the measured clock offset, in nanoseconds.
+    /// Corrects the clock as NTP does (RFC 5905, §11.3 and §12). Each change of the rate lasts for
+    /// one `interval`. `error` is the error of the measured clock offset, in nanoseconds.
     pub(crate) fn start_ntp_correction(&mut self, now: SimTime, interval: SimDuration, error: i64) {
         if self.is_stopped() {
             return;
@@ -136,7 +155,11 @@ impl Clock {
             self.correction = DriftRate(slew.clamp(-FASTEST_SLEW, FASTEST_SLEW) as i64);
         } else {
             let size = convert_ns_to_duration(off.unsigned_abs());
-            let step = if off > 0 { ClockChange::Back(size) } else { ClockChange::Ahead(size) };
+            let step = if off > 0 {
+                ClockChange::Back(size)
+            } else {
+                ClockChange::Ahead(size)
+            };
             self.apply_clock_change(now, step);
             self.correction = DriftRate(0);
         }
@@ -155,9 +178,14 @@ impl Clock {
             ClockChange::Drift(rate) => rate.0,
             _ => 0,
         });
-        let rate = drifts.chain([self.oscillator.0, self.correction.0]).fold(BILLION, i64::saturating_add);
+        let rate = drifts
+            .chain([self.oscillator.0, self.correction.0])
+            .fold(BILLION, i64::saturating_add);
         let max_error = self.max_drift.map_or(FASTEST, |ppm| ppm as i64 * 1_000);
-        rate.clamp((BILLION - max_error).max(SLOWEST), (BILLION + max_error).min(FASTEST)) as u128
+        rate.clamp(
+            (BILLION - max_error).max(SLOWEST),
+            (BILLION + max_error).min(FASTEST),
+        ) as u128
     }
 }
 
@@ -180,7 +208,10 @@ mod tests {
     #[test]
     fn fast_clock_gains_time_at_its_drift_rate() {
         let clock = Clock::new(SimDuration::from_ms(5), DriftRate(200 * PPM), None);
-        assert_eq!(clock.calculate_clock_reading(time_from_ms(0)), time_from_ms(5));
+        assert_eq!(
+            clock.calculate_clock_reading(time_from_ms(0)),
+            time_from_ms(5)
+        );
         assert_eq!(
             clock.calculate_clock_reading(time_from_ms(10_000)),
             time_from_ms(10_005) + SimDuration::from_us(2_000)
@@ -191,17 +222,30 @@ mod tests {
     fn total_drift_stays_within_its_limit() {
         let shown = |most| {
             let mut clock = Clock::new(SimDuration::ZERO, DriftRate(0), most);
-            clock.apply_clock_change(time_from_ms(0), ClockChange::Drift(DriftRate(-300_000 * PPM)));
-            clock.apply_clock_change(time_from_ms(0), ClockChange::Drift(DriftRate(-300_000 * PPM)));
+            clock.apply_clock_change(
+                time_from_ms(0),
+                ClockChange::Drift(DriftRate(-300_000 * PPM)),
+            );
+            clock.apply_clock_change(
+                time_from_ms(0),
+                ClockChange::Drift(DriftRate(-300_000 * PPM)),
+            );
             clock.calculate_clock_reading(time_from_ms(1_000))
         };
-        assert_eq!((shown(None), shown(Some(500_000))), (time_from_ms(400), time_from_ms(500)));
+        assert_eq!(
+            (shown(None), shown(Some(500_000))),
+            (time_from_ms(400), time_from_ms(500))
+        );
     }
 
     #[test]
     fn earliest_time_of_clock_reading_is_found() {
         let inverse = |oscillator: i16, changes: Vec<(u8, u16, i16)>, wait: u32| {
-            let mut clock = Clock::new(SimDuration::ZERO, DriftRate(i64::from(oscillator) * PPM), None);
+            let mut clock = Clock::new(
+                SimDuration::ZERO,
+                DriftRate(i64::from(oscillator) * PPM),
+                None,
+            );
             let mut now = SimTime::ZERO;
             for (change, after, amount) in changes {
                 now += SimDuration::from_us(u64::from(after));
@@ -218,7 +262,8 @@ mod tests {
                 };
                 clock.apply_clock_change(now, change);
             }
-            let reading = clock.calculate_clock_reading(now) + SimDuration::from_ns(u64::from(wait));
+            let reading =
+                clock.calculate_clock_reading(now) + SimDuration::from_ns(u64::from(wait));
             let then = clock.find_time_of_clock_reading(reading);
             let before = SimTime::from_ns(then.as_ns().saturating_sub(1));
             then >= now
@@ -233,26 +278,52 @@ mod tests {
     #[test]
     fn stopped_clock_keeps_its_reading() {
         let mut clock = Clock::new(SimDuration::ZERO, DriftRate(0), None);
-        let stop = clock.apply_clock_change(time_from_ms(10), ClockChange::Stop).unwrap();
+        let stop = clock
+            .apply_clock_change(time_from_ms(10), ClockChange::Stop)
+            .unwrap();
         assert!(clock.is_stopped());
-        assert_eq!(clock.calculate_clock_reading(time_from_ms(500)), time_from_ms(10));
-        assert_eq!(clock.find_time_of_clock_reading(time_from_ms(11)).as_ns(), NEVER_IN_A_RUN);
+        assert_eq!(
+            clock.calculate_clock_reading(time_from_ms(500)),
+            time_from_ms(10)
+        );
+        assert_eq!(
+            clock.find_time_of_clock_reading(time_from_ms(11)).as_ns(),
+            NEVER_IN_A_RUN
+        );
         clock.end_clock_fault(time_from_ms(500), stop);
-        assert_eq!(clock.calculate_clock_reading(time_from_ms(501)), time_from_ms(11));
-        assert_eq!(clock.find_time_of_clock_reading(time_from_ms(12)), time_from_ms(502));
+        assert_eq!(
+            clock.calculate_clock_reading(time_from_ms(501)),
+            time_from_ms(11)
+        );
+        assert_eq!(
+            clock.find_time_of_clock_reading(time_from_ms(12)),
+            time_from_ms(502)
+        );
     }
 
     #[test]
     fn clock_cannot_step_back_below_zero() {
         let mut clock = Clock::new(SimDuration::ZERO, DriftRate(0), None);
-        clock.apply_clock_change(time_from_ms(10), ClockChange::Back(SimDuration::from_ms(500)));
-        assert_eq!(clock.calculate_clock_reading(time_from_ms(10)), time_from_ms(0));
-        assert_eq!(clock.calculate_clock_reading(time_from_ms(12)), time_from_ms(2));
+        clock.apply_clock_change(
+            time_from_ms(10),
+            ClockChange::Back(SimDuration::from_ms(500)),
+        );
+        assert_eq!(
+            clock.calculate_clock_reading(time_from_ms(10)),
+            time_from_ms(0)
+        );
+        assert_eq!(
+            clock.calculate_clock_reading(time_from_ms(12)),
+            time_from_ms(2)
+        );
     }
 
     #[test]
     fn error_of_a_synchronized_clock_is_bounded() {
-        let config = ClockConfig { poll_error: SimDuration::from_ms(2), ..ClockConfig::default() };
+        let config = ClockConfig {
+            poll_error: SimDuration::from_ms(2),
+            ..ClockConfig::default()
+        };
         let interval = SimDuration::from_secs(16);
         for seed in 0..20 {
             let mut draws = RandomStream::new(Seed(seed), RandomStreamId::Clock(NodeId(0)));
@@ -261,9 +332,18 @@ mod tests {
             for poll in 1..2_000 {
                 let now = SimTime::ZERO + SimDuration::from_secs(16 * poll);
                 if poll > 20 {
-                    worst = worst.max(clock.calculate_clock_reading(now).as_ns().abs_diff(now.as_ns()));
+                    worst = worst.max(
+                        clock
+                            .calculate_clock_reading(now)
+                            .as_ns()
+                            .abs_diff(now.as_ns()),
+                    );
                 }
-                clock.start_ntp_correction(now, interval, config.draw_clock_measurement_error(&mut draws));
+                clock.start_ntp_correction(
+                    now,
+                    interval,
+                    config.draw_clock_measurement_error(&mut draws),
+                );
             }
             // A drift of 100 ppm adds an error of 1.6 ms in 16 s.
             assert!(worst <= 2_000_000 + 1_600_000 + 1_000, "{worst} ns");

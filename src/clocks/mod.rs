@@ -20,13 +20,20 @@ pub const SECTION: Section = Section {
 pub(crate) const MAX_DRIFT_PPM: u64 = 500_000;
 
 const YEAR: SimDuration = SimDuration::from_secs(31_536_000);
-const TIME: KeyKind = KeyKind::Duration { min: SimDuration::ZERO, max: YEAR };
-const POLL: KeyKind = KeyKind::Duration { min: SimDuration::from_ms(1), max: YEAR };
+const TIME: KeyKind = KeyKind::Duration {
+    min: SimDuration::ZERO,
+    max: YEAR,
+};
+const POLL: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ms(1),
+    max: YEAR,
+};
 const DRIFT: KeyKind = KeyKind::count(0..=MAX_DRIFT_PPM, "parts per million");
 
 const MAX_DRIFT: &[Key] = keys! {
-    /// Maximum total rate error of a running clock, even if several faults change its rate. Leases can rely on
-    /// this limit. By default, faults can make a clock up to 1000 times too fast or too slow.
+    /// Maximum total rate error of a running clock, even if several faults change its rate. Leases
+    /// can rely on this limit. By default, faults can make a clock up to 1000 times too fast or too
+    /// slow.
     max_drift = None, DRIFT;
     /// Older name of `max_drift`.
     drift_most = None, DRIFT;
@@ -36,17 +43,17 @@ settings! {
     /// The behaviour of the nodes' clocks. By default, all clocks are exact.
     #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
     pub struct ClockConfig {
-        /// Maximum initial offset of a clock. Each clock starts ahead of true time by a random amount up to
-        /// `offset`.
+        /// Maximum initial offset of a clock. Each clock starts ahead of true time by a random
+        /// amount up to `offset`.
         pub offset: SimDuration = "0s", TIME;
-        /// Maximum rate error of a clock. Each clock runs too fast or too slow by a random amount up to
-        /// `drift`. A typical quartz clock drifts by 20 to 100 parts per million.
+        /// Maximum rate error of a clock. Each clock runs too fast or too slow by a random amount
+        /// up to `drift`. A typical quartz clock drifts by 20 to 100 parts per million.
         pub drift: u64 = 0, DRIFT;
         /// Maximum total rate error of a running clock.
         pub drift_most: Option<u64> => settings.count("drift_most"), MAX_DRIFT;
-        /// Interval at which each node corrects its clock, as with NTP. A rate change of at most 500 parts
-        /// per million corrects errors up to 128 ms. A clock with a larger error jumps to the correct time.
-        /// By default, clocks are never corrected.
+        /// Interval at which each node corrects its clock, as with NTP. A rate change of at most
+        /// 500 parts per million corrects errors up to 128 ms. A clock with a larger error jumps to
+        /// the correct time. By default, clocks are never corrected.
         pub poll: Option<SimDuration> = None, POLL;
         /// Maximum error with which a node measures its clock offset before each correction.
         pub poll_error: SimDuration = "0s", TIME;
@@ -59,7 +66,13 @@ settings! {
 impl ClockConfig {
     /// Returns true if no setting in `[clock]` affects the clocks.
     pub fn has_exact_clocks(&self) -> bool {
-        let ClockConfig { offset, drift, drift_most, poll, poll_error: _ } = *self;
+        let ClockConfig {
+            offset,
+            drift,
+            drift_most,
+            poll,
+            poll_error: _,
+        } = *self;
         offset.is_zero() && drift == 0 && drift_most.is_none() && poll.is_none()
     }
 
@@ -84,7 +97,11 @@ mod tests {
 
     #[test]
     fn offset_and_drift_are_uniform() {
-        let config = ClockConfig { offset: SimDuration::from_ms(10), drift: 100, ..ClockConfig::default() };
+        let config = ClockConfig {
+            offset: SimDuration::from_ms(10),
+            drift: 100,
+            ..ClockConfig::default()
+        };
         let second = SimTime::ZERO + SimDuration::from_secs(1);
         let (mut ahead, mut gained) = (0.0, 0.0);
         const CLOCKS: u32 = 100_000;
@@ -94,14 +111,24 @@ mod tests {
                 RandomStreamId::Clock(NodeId(node)),
             ));
             let offset = clock.calculate_clock_reading(SimTime::ZERO).as_ns();
-            let gain = clock.calculate_clock_reading(second).as_ns() as i64 - offset as i64 - 1_000_000_000;
+            let gain = clock.calculate_clock_reading(second).as_ns() as i64
+                - offset as i64
+                - 1_000_000_000;
             assert!(offset <= 10_000_000 && gain.abs() <= 100_000);
             ahead += offset as f64;
             gained += gain as f64;
         }
         let of = f64::from(CLOCKS);
         let sigma = |width: f64| width / (12.0 * of).sqrt();
-        assert!((ahead / of - 5_000_000.0).abs() < 3.0 * sigma(10_000_000.0), "{}", ahead / of);
-        assert!((gained / of).abs() < 3.0 * sigma(200_000.0), "{}", gained / of);
+        assert!(
+            (ahead / of - 5_000_000.0).abs() < 3.0 * sigma(10_000_000.0),
+            "{}",
+            ahead / of
+        );
+        assert!(
+            (gained / of).abs() < 3.0 * sigma(200_000.0),
+            "{}",
+            gained / of
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! A run that stops early has fewer faults, so its results may look better. If a run stops early, the
-//! comparison excludes its seed for all contestants.
+//! A run that stops early has fewer faults, so its results may look better. If a run stops early,
+//! the comparison excludes its seed for all contestants.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,8 @@ pub struct ContestantResults {
     /// A fault is skipped if it has no target, or no effect on its target.
     pub runs_with_skipped_faults: u64,
     pub latencies: LatencyDistribution,
-    /// The keys are `(true, region)` for latencies by region, and `(false, kind)` for latencies by operation.
+    /// The keys are `(true, region)` for latencies by region, and `(false, kind)` for latencies by
+    /// operation.
     latency_groups: BTreeMap<(bool, String), LatencyDistribution>,
     /// The sum of the latencies in nanoseconds, and the number of operations, for each time slot.
     time_slots: Vec<(u128, u64)>,
@@ -65,10 +66,15 @@ const MAX_FAILURES: usize = 3;
 
 impl Comparison {
     pub fn new(scenario: &str, contestants: &[(String, &Scenario)]) -> Self {
-        let first = contestants.first().map(|(_, scenario)| (scenario.duration, scenario.warmup));
+        let first = contestants
+            .first()
+            .map(|(_, scenario)| (scenario.duration, scenario.warmup));
         let (duration, warmup) = first.unwrap_or_default();
         let mut warnings = Vec::new();
-        for warning in contestants.iter().flat_map(|(_, scenario)| &scenario.warnings) {
+        for warning in contestants
+            .iter()
+            .flat_map(|(_, scenario)| &scenario.warnings)
+        {
             if !warnings.contains(warning) {
                 warnings.push(warning.clone());
             }
@@ -76,11 +82,16 @@ impl Comparison {
 
         Comparison {
             scenario: scenario.to_owned(),
-            description: contestants.iter().find_map(|(_, own)| own.description.clone()),
+            description: contestants
+                .iter()
+                .find_map(|(_, own)| own.description.clone()),
             duration,
             warmup,
             slot_length: SimDuration::from_ns(duration.as_ns().div_ceil(TIME_SLOTS as u64).max(1)),
-            contestants: contestants.iter().map(|(name, own)| ContestantResults::new(name, own)).collect(),
+            contestants: contestants
+                .iter()
+                .map(|(name, own)| ContestantResults::new(name, own))
+                .collect(),
             warnings,
             ..Comparison::default()
         }
@@ -89,12 +100,16 @@ impl Comparison {
     /// The run `observations[i]` belongs to the contestant `contestants[i]`.
     pub fn take(&mut self, observations: &[Observation]) {
         self.runs += 1;
-        let is_complete = observations.iter().all(|observation| observation.cut.is_none());
+        let is_complete = observations
+            .iter()
+            .all(|observation| observation.cut.is_none());
         for (contestant, observation) in self.contestants.iter_mut().zip(observations) {
             contestant.add_sample(observation, is_complete, self.slot_length);
         }
         if is_complete {
-            observations.iter().for_each(|run| self.count_faults_over_time(&run.fault_occurrences));
+            observations
+                .iter()
+                .for_each(|run| self.count_faults_over_time(&run.fault_occurrences));
             self.seeds.extend(observations.first().map(|run| run.seed));
         }
     }
@@ -109,8 +124,14 @@ impl Comparison {
             }
         }
         for (kind, slots) in active {
-            let counts = self.active_faults.entry(kind).or_insert([0; TIME_SLOTS + 1]);
-            counts.iter_mut().zip(slots).for_each(|(count, is_active)| *count += usize::from(is_active));
+            let counts = self
+                .active_faults
+                .entry(kind)
+                .or_insert([0; TIME_SLOTS + 1]);
+            counts
+                .iter_mut()
+                .zip(slots)
+                .for_each(|(count, is_active)| *count += usize::from(is_active));
         }
     }
 
@@ -125,25 +146,43 @@ impl Comparison {
                 let from = seconds(end);
                 end += section.len();
                 if is_common(section[0]) {
-                    bands.push(FaultBand { kind: (*kind).to_owned(), from, until: seconds(end) });
+                    bands.push(FaultBand {
+                        kind: (*kind).to_owned(),
+                        from,
+                        until: seconds(end),
+                    });
                 }
             }
         }
         bands
     }
 
-    /// In each chart point, x is the middle of a time slot in seconds, and y is the mean latency in ms.
+    /// In each chart point, x is the middle of a time slot in seconds, and y is the mean latency in
+    /// ms.
     pub fn list_latencies_over_time(&self, contestant: &ContestantResults) -> Vec<(f64, f64)> {
         let point = |(index, (sum, count)): (usize, &(u128, u64))| {
-            ((index as f64 + 0.5) * self.slot_length.as_secs_f64(), *sum as f64 / *count as f64 / 1e6)
+            (
+                (index as f64 + 0.5) * self.slot_length.as_secs_f64(),
+                *sum as f64 / *count as f64 / 1e6,
+            )
         };
-        contestant.time_slots.iter().enumerate().filter(|(_, (_, count))| *count > 0).map(point).collect()
+        contestant
+            .time_slots
+            .iter()
+            .enumerate()
+            .filter(|(_, (_, count))| *count > 0)
+            .map(point)
+            .collect()
     }
 
     /// Returns the names of the counters of all protocols, each of them once.
     pub(crate) fn list_protocol_counters(&self) -> Vec<&str> {
         let mut names = Vec::new();
-        for (name, _) in self.contestants.iter().flat_map(|contestant| contestant.figures.list_counters()) {
+        for (name, _) in self
+            .contestants
+            .iter()
+            .flat_map(|contestant| contestant.figures.list_counters())
+        {
             if !names.contains(&name) {
                 names.push(name);
             }
@@ -153,18 +192,32 @@ impl Comparison {
 
     pub fn contrast(&self, a: usize, b: usize, measure: usize) -> Option<(MeanDifference, usize)> {
         let (a, b) = (&self.contestants[a].values, &self.contestants[b].values);
-        let both = a.iter().zip(b).filter_map(|(a, b)| Some((a[measure]?, b[measure]?)));
+        let both = a
+            .iter()
+            .zip(b)
+            .filter_map(|(a, b)| Some((a[measure]?, b[measure]?)));
         let (a, b): (Vec<f64>, Vec<f64>) = both.unzip();
-        Some((MeanDifference::from_samples(&a, &b, Pairing::Paired)?, a.len()))
+        Some((
+            MeanDifference::from_samples(&a, &b, Pairing::Paired)?,
+            a.len(),
+        ))
     }
 }
 
-pub fn list_available_measures(all: &Comparison) -> impl Iterator<Item = (usize, &'static MeasuredQuantity)> {
+pub fn list_available_measures(
+    all: &Comparison,
+) -> impl Iterator<Item = (usize, &'static MeasuredQuantity)> {
     let has_value = |measure: usize| {
-        let mut values = all.contestants.iter().flat_map(|contestant| &contestant.values);
+        let mut values = all
+            .contestants
+            .iter()
+            .flat_map(|contestant| &contestant.values);
         values.any(|values| values[measure].is_some())
     };
-    MEASURES.iter().enumerate().filter(move |(index, _)| has_value(*index))
+    MEASURES
+        .iter()
+        .enumerate()
+        .filter(move |(index, _)| has_value(*index))
 }
 
 impl ContestantResults {
@@ -174,12 +227,21 @@ impl ContestantResults {
             protocol: scenario.protocol.clone(),
             settings: scenario.fingerprint().to_string(),
             time_slots: vec![(0, 0); TIME_SLOTS + 1],
-            levels: scenario.promises.iter().map(|level| level.find_check_name()).collect(),
+            levels: scenario
+                .promises
+                .iter()
+                .map(|level| level.find_check_name())
+                .collect(),
             ..ContestantResults::default()
         }
     }
 
-    fn add_sample(&mut self, observation: &Observation, is_included: bool, slot_length: SimDuration) {
+    fn add_sample(
+        &mut self,
+        observation: &Observation,
+        is_included: bool,
+        slot_length: SimDuration,
+    ) {
         self.verdicts[observation.verdict as usize] += 1;
         self.cut += u64::from(observation.cut.is_some());
         if let Some(failure) = &observation.failure {
@@ -192,51 +254,78 @@ impl ContestantResults {
         if !is_included {
             return;
         }
-        let Observation { kinds, regions, timings, .. } = observation;
+        let Observation {
+            kinds,
+            regions,
+            timings,
+            ..
+        } = observation;
         self.values.push(observation.values);
-        self.figures.add(&observation.seed.into(), &observation.figures);
+        self.figures
+            .add(&observation.seed.into(), &observation.figures);
         self.figures_by_seed.push(observation.figures.clone());
         self.events_by_seed.push(observation.protocol_events);
         self.stalled.add_run(&observation.stalled);
         self.runs_with_skipped_faults += u64::from(observation.skipped_faults > 0);
         for timing in timings {
             self.latencies.add_sample(timing.latency);
-            if let Some((sum, count)) = self.time_slots.get_mut(find_time_slot(timing.began, slot_length)) {
+            if let Some((sum, count)) = self
+                .time_slots
+                .get_mut(find_time_slot(timing.began, slot_length))
+            {
                 *sum += u128::from(timing.latency.as_ns());
                 *count += 1;
             }
         }
         for (index, kind) in (0..).zip(kinds) {
-            let latencies = self.latency_groups.entry((false, kind.clone())).or_default();
+            let latencies = self
+                .latency_groups
+                .entry((false, kind.clone()))
+                .or_default();
             let own = timings.iter().filter(|timing| timing.kind == index);
             own.for_each(|timing| latencies.add_sample(timing.latency));
         }
         for (index, region) in (0..).zip(regions) {
-            let latencies = self.latency_groups.entry((true, format!("region:{region}"))).or_default();
+            let latencies = self
+                .latency_groups
+                .entry((true, format!("region:{region}")))
+                .or_default();
             let own = timings.iter().filter(|timing| timing.region == index);
             own.for_each(|timing| latencies.add_sample(timing.latency));
         }
     }
 
     pub fn list_latency_distributions(&self) -> impl Iterator<Item = (&str, &LatencyDistribution)> {
-        let groups = self.latency_groups.iter().map(|((_, name), latencies)| (name.as_str(), latencies));
+        let groups = self
+            .latency_groups
+            .iter()
+            .map(|((_, name), latencies)| (name.as_str(), latencies));
         [("all", &self.latencies)].into_iter().chain(groups)
     }
 
-    /// Counts the event `ProtocolEvents::NAMES[event]` in the run of `values[run]`, if the protocol reports it.
+    /// Counts the event `ProtocolEvents::NAMES[event]` in the run of `values[run]`, if the protocol
+    /// reports it.
     pub(crate) fn count_events(&self, run: usize, event: usize) -> Option<u64> {
         let (_, count) = self.events_by_seed.get(run)?.list_counters()[event];
-        self.figures.reports(OptionalFigure::ProtocolEvents).then_some(count)
+        self.figures
+            .reports(OptionalFigure::ProtocolEvents)
+            .then_some(count)
     }
 
     pub(super) fn calculate_event_mean(&self, event: usize) -> Option<f64> {
         let runs = self.events_by_seed.len();
-        let total: u64 = (0..runs).map(|run| self.count_events(run, event)).sum::<Option<_>>()?;
+        let total: u64 = (0..runs)
+            .map(|run| self.count_events(run, event))
+            .sum::<Option<_>>()?;
         (runs > 0).then(|| total as f64 / runs as f64)
     }
 
     pub fn mean(&self, measure: usize) -> Option<(f64, Option<Interval>)> {
-        let values: Vec<f64> = self.values.iter().filter_map(|values| values[measure]).collect();
+        let values: Vec<f64> = self
+            .values
+            .iter()
+            .filter_map(|values| values[measure])
+            .collect();
         let interval = estimate_mean(&values);
         let mean = || values.iter().sum::<f64>() / values.len() as f64;
         let mean = interval.map_or_else(mean, |interval| interval.estimate);
@@ -257,14 +346,20 @@ pub const LATENCY_STATISTICS: [&str; 6] = ["mean", "p50", "p90", "p99", "p99.9",
 impl Default for LatencyDistribution {
     fn default() -> Self {
         let histogram = Histogram::new(3).expect("three significant digits are valid");
-        LatencyDistribution { histogram, sum: 0, max: 0 }
+        LatencyDistribution {
+            histogram,
+            sum: 0,
+            max: 0,
+        }
     }
 }
 
 impl LatencyDistribution {
     pub fn add_sample(&mut self, latency: SimDuration) {
         let ns = latency.as_ns();
-        self.histogram.record(ns).expect("the histogram grows with its values");
+        self.histogram
+            .record(ns)
+            .expect("the histogram grows with its values");
         self.sum += u128::from(ns);
         self.max = self.max.max(ns);
     }
@@ -274,7 +369,8 @@ impl LatencyDistribution {
     }
 
     pub fn calculate_mean_in_ms(&self) -> Option<f64> {
-        (self.count_operations() > 0).then(|| self.sum as f64 / self.count_operations() as f64 / 1e6)
+        (self.count_operations() > 0)
+            .then(|| self.sum as f64 / self.count_operations() as f64 / 1e6)
     }
 
     pub fn calculate_quantile_in_ms(&self, quantile: f64) -> Option<f64> {
@@ -289,12 +385,16 @@ impl LatencyDistribution {
         [self.calculate_mean_in_ms(), p50, p90, p99, p999, max]
     }
 
-    /// Each chart point has a latency in milliseconds, and the share of operations with at most this latency.
+    /// Each chart point has a latency in milliseconds, and the share of operations with at most
+    /// this latency.
     pub fn list_latency_cdf_points(&self) -> Vec<(f64, f64)> {
         let (mut count, total) = (0, self.count_operations() as f64);
         let step = |bucket: hdrhistogram::iterators::IterationValue<u64>| {
             count += bucket.count_at_value();
-            (bucket.value_iterated_to().min(self.max) as f64 / 1e6, count as f64 / total)
+            (
+                bucket.value_iterated_to().min(self.max) as f64 / 1e6,
+                count as f64 / total,
+            )
         };
         self.histogram.iter_recorded().map(step).collect()
     }
@@ -325,8 +425,12 @@ mod tests {
         for i in 0..1_000_u64 {
             all.add_sample(SimDuration::from_ms(i * 7 % 1_000 + 1));
         }
-        let near = |found: Option<f64>, expected: f64| (found.unwrap() / expected - 1.0).abs() < 0.001;
-        assert_eq!((all.count_operations(), all.calculate_mean_in_ms()), (1_000, Some(500.5)));
+        let near =
+            |found: Option<f64>, expected: f64| (found.unwrap() / expected - 1.0).abs() < 0.001;
+        assert_eq!(
+            (all.count_operations(), all.calculate_mean_in_ms()),
+            (1_000, Some(500.5))
+        );
         assert!(
             near(all.calculate_quantile_in_ms(0.5), 500.0)
                 && near(all.calculate_quantile_in_ms(0.999), 999.0)

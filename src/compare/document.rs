@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::statistics::{MeanDifference, Pairing};
-use super::{Comparison, ContestantResults, MEASURES, MeasureId, MeasuredQuantity, list_available_measures};
+use super::{
+    Comparison, ContestantResults, MEASURES, MeasureId, MeasuredQuantity, list_available_measures,
+};
 use crate::base::SimDuration;
 use crate::monitor::ProtocolEvents;
 use crate::report::convert_warning_to_json;
@@ -12,7 +14,8 @@ use crate::report::convert_warning_to_json;
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ComparisonReport {
     pub scenario: String,
-    /// An interrupted comparison has `"complete": false` in its file. Other files omit the field `complete`.
+    /// An interrupted comparison has `"complete": false` in its file. Other files omit the field
+    /// `complete`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub complete: Option<bool>,
     pub seeds: Vec<String>,
@@ -35,7 +38,8 @@ pub struct ContestantEntry {
     pub runs: RunCounts,
     pub latency_ms: Vec<LatencyEntry>,
     pub measures: Vec<MeasureEntry>,
-    /// This field and the following fields are those of `sweep.json`. Files of earlier releases lack them.
+    /// This field and the following fields are those of `sweep.json`. Files of earlier releases
+    /// lack them.
     #[serde(default)]
     pub losses: Value,
     #[serde(default)]
@@ -123,10 +127,20 @@ impl ComparisonReport {
             seeds_run: comparison.runs,
             duration_s: comparison.duration.as_secs_f64(),
             warmup_s: comparison.warmup.as_secs_f64(),
-            contestants: comparison.contestants.iter().map(ContestantEntry::new).collect(),
-            contrasts: measures.flat_map(|one| pairs().filter_map(move |pair| entry(one, pair))).collect(),
+            contestants: comparison
+                .contestants
+                .iter()
+                .map(ContestantEntry::new)
+                .collect(),
+            contrasts: measures
+                .flat_map(|one| pairs().filter_map(move |pair| entry(one, pair)))
+                .collect(),
             load,
-            warnings: comparison.warnings.iter().map(convert_warning_to_json).collect(),
+            warnings: comparison
+                .warnings
+                .iter()
+                .map(convert_warning_to_json)
+                .collect(),
         }
     }
 }
@@ -134,24 +148,60 @@ impl ComparisonReport {
 impl ContestantEntry {
     fn new(contestant: &ContestantResults) -> Self {
         let [valid, invalid, unknown] = contestant.verdicts;
-        let latencies = contestant.list_latency_distributions().map(|(of, latencies)| {
-            let [mean, p50, p90, p99, p999, max] = latencies.calculate_statistics_in_ms();
-            let (of, operations) = (of.to_owned(), latencies.count_operations());
-            LatencyEntry { of, operations, mean, p50, p90, p99, p999, max }
-        });
+        let latencies = contestant
+            .list_latency_distributions()
+            .map(|(of, latencies)| {
+                let [mean, p50, p90, p99, p999, max] = latencies.calculate_statistics_in_ms();
+                let (of, operations) = (of.to_owned(), latencies.count_operations());
+                LatencyEntry {
+                    of,
+                    operations,
+                    mean,
+                    p50,
+                    p90,
+                    p99,
+                    p999,
+                    max,
+                }
+            });
         let measure = |(index, measure): (usize, &MeasuredQuantity)| {
             let (mean, interval) = contestant.mean(index)?;
-            let (low, high) = interval.map(|interval| (interval.low, interval.high)).unzip();
-            let by_seed = contestant.values.iter().map(|values| values[index]).collect();
-            Some(MeasureEntry { name: measure.name.to_owned(), mean, low, high, by_seed })
+            let (low, high) = interval
+                .map(|interval| (interval.low, interval.high))
+                .unzip();
+            let by_seed = contestant
+                .values
+                .iter()
+                .map(|values| values[index])
+                .collect();
+            Some(MeasureEntry {
+                name: measure.name.to_owned(),
+                mean,
+                low,
+                high,
+                by_seed,
+            })
         };
         let event = |(index, names): (usize, &[&str])| {
             let mean = contestant.calculate_event_mean(index)?;
-            let count = |run| contestant.count_events(run, index).map(|count| count as f64);
+            let count = |run| {
+                contestant
+                    .count_events(run, index)
+                    .map(|count| count as f64)
+            };
             let by_seed = (0..contestant.values.len()).map(count).collect();
-            Some(MeasureEntry { name: names[0].to_owned(), mean, low: None, high: None, by_seed })
+            Some(MeasureEntry {
+                name: names[0].to_owned(),
+                mean,
+                low: None,
+                high: None,
+                by_seed,
+            })
         };
-        let events = ProtocolEvents::NAMES.into_iter().enumerate().filter_map(event);
+        let events = ProtocolEvents::NAMES
+            .into_iter()
+            .enumerate()
+            .filter_map(event);
         let figures = &contestant.figures;
         let [losses, outages] = figures.convert_accounts_to_json();
 
@@ -159,13 +209,28 @@ impl ContestantEntry {
             name: contestant.name.clone(),
             protocol: contestant.protocol.clone(),
             settings: contestant.settings.clone(),
-            runs: RunCounts { valid, invalid, unknown, failed: contestant.failed, cut: contestant.cut },
+            runs: RunCounts {
+                valid,
+                invalid,
+                unknown,
+                failed: contestant.failed,
+                cut: contestant.cut,
+            },
             latency_ms: latencies.collect(),
-            measures: MEASURES.iter().enumerate().filter_map(measure).chain(events).collect(),
+            measures: MEASURES
+                .iter()
+                .enumerate()
+                .filter_map(measure)
+                .chain(events)
+                .collect(),
             losses,
             outages,
             protocol_counters: figures.convert_counters_to_json(),
-            not_reported: figures.list_unreported_names().into_iter().map(str::to_owned).collect(),
+            not_reported: figures
+                .list_unreported_names()
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
         }
     }
 }
@@ -202,11 +267,18 @@ impl LoadTestResult {
     }
 }
 
-/// `max_throughput` is the throughput of the fastest contestant at the request rate of the scenario.
-pub fn choose_next_request_rate(max_throughput: f64, tried: usize, last: &[LoadTestResult]) -> Option<f64> {
+/// `max_throughput` is the throughput of the fastest contestant at the request rate of the
+/// scenario.
+pub fn choose_next_request_rate(
+    max_throughput: f64,
+    tried: usize,
+    last: &[LoadTestResult],
+) -> Option<f64> {
     let rate = match last.first() {
         None if max_throughput > 0.0 && tried == 0 => max_throughput * FIRST_RATE,
-        Some(served) if tried < MAX_RATES && !last.iter().all(LoadTestResult::is_cluster_saturated) => {
+        Some(served)
+            if tried < MAX_RATES && !last.iter().all(LoadTestResult::is_cluster_saturated) =>
+        {
             served.offered_per_s * RATE_GROWTH
         }
         _ => return None,
@@ -235,61 +307,105 @@ impl BaselineDiff {
         let mut found = BaselineDiff::default();
         let place_before = |seed: &String| before.seeds.iter().position(|other| other == seed);
         let places = now.seeds.iter().enumerate();
-        let shared: Vec<_> = places.filter_map(|(place, seed)| Some((place_before(seed)?, place))).collect();
+        let shared: Vec<_> = places
+            .filter_map(|(place, seed)| Some((place_before(seed)?, place)))
+            .collect();
         if before.scenario != now.scenario {
-            found.notes.push(format!("the baseline is from another scenario, {}", before.scenario));
+            found.notes.push(format!(
+                "the baseline is from another scenario, {}",
+                before.scenario
+            ));
         }
         if shared.is_empty() {
-            found.notes.push("the baseline has none of these seeds: samples are not paired".to_owned());
+            found
+                .notes
+                .push("the baseline has none of these seeds: samples are not paired".to_owned());
         }
         for entry in &now.contestants {
-            let Some(earlier) = before.contestants.iter().find(|other| other.name == entry.name) else {
-                found.notes.push(format!("the baseline does not contain {}", entry.name));
+            let Some(earlier) = before
+                .contestants
+                .iter()
+                .find(|other| other.name == entry.name)
+            else {
+                found
+                    .notes
+                    .push(format!("the baseline does not contain {}", entry.name));
                 continue;
             };
             if earlier.settings != entry.settings {
-                found.notes.push(format!("{} has other settings than in the baseline", entry.name));
+                found.notes.push(format!(
+                    "{} has other settings than in the baseline",
+                    entry.name
+                ));
             }
             for measure in &MEASURES {
                 let is_same = |entry: &&MeasureEntry| entry.name == measure.name;
-                let (a, b) = (earlier.measures.iter().find(is_same), entry.measures.iter().find(is_same));
+                let (a, b) = (
+                    earlier.measures.iter().find(is_same),
+                    entry.measures.iter().find(is_same),
+                );
                 let Some((a, b)) = a.zip(b) else { continue };
                 // Earlier releases counted only the lost writes that the last read of a key showed.
-                if measure.name == MEASURES[MeasureId::LostWrites as usize].name && earlier.losses.is_null() {
+                if measure.name == MEASURES[MeasureId::LostWrites as usize].name
+                    && earlier.losses.is_null()
+                {
                     let why = "the baseline has only a lower bound";
-                    found
-                        .notes
-                        .push(format!("{}: {} is not compared, because {why}", entry.name, measure.name));
+                    found.notes.push(format!(
+                        "{}: {} is not compared, because {why}",
+                        entry.name, measure.name
+                    ));
                     continue;
                 }
                 found.compared += 1;
-                let Some([mean, change]) = detect_change(&a.by_seed, &b.by_seed, &shared) else { continue };
+                let Some([mean, change]) = detect_change(&a.by_seed, &b.by_seed, &shared) else {
+                    continue;
+                };
                 let cost = measure.better.find_worse_sign() * change;
-                let worse_by = if mean == 0.0 { cost.signum() * f64::INFINITY } else { cost / mean.abs() };
+                let worse_by = if mean == 0.0 {
+                    cost.signum() * f64::INFINITY
+                } else {
+                    cost / mean.abs()
+                };
                 let mut text = format!("{}: {} is ", entry.name, measure.name);
                 text += if worse_by > 0.0 { "worse" } else { "better" };
                 let percent = format!(" by {:.1} %", worse_by.abs() * 100.0);
-                text += if worse_by.is_finite() { percent.as_str() } else { "" };
+                text += if worse_by.is_finite() {
+                    percent.as_str()
+                } else {
+                    ""
+                };
                 text += &format!(": {mean:.3} before, {:.3} now", mean + change);
                 found.changes.push(ChangedMeasure { text, worse_by });
             }
         }
-        let is_removed = |old: &&ContestantEntry| !now.contestants.iter().any(|new| new.name == old.name);
+        let is_removed =
+            |old: &&ContestantEntry| !now.contestants.iter().any(|new| new.name == old.name);
         let removed = before.contestants.iter().filter(is_removed);
-        found.notes.extend(removed.map(|entry| format!("only the baseline contains {}", entry.name)));
-        found.changes.sort_by(|a, b| b.worse_by.total_cmp(&a.worse_by));
+        found
+            .notes
+            .extend(removed.map(|entry| format!("only the baseline contains {}", entry.name)));
+        found
+            .changes
+            .sort_by(|a, b| b.worse_by.total_cmp(&a.worse_by));
         found
     }
 }
 
 /// Returns the mean of `a`, and the mean of `b` minus the mean of `a`.
-fn detect_change(a: &[Option<f64>], b: &[Option<f64>], shared: &[(usize, usize)]) -> Option<[f64; 2]> {
+fn detect_change(
+    a: &[Option<f64>],
+    b: &[Option<f64>],
+    shared: &[(usize, usize)],
+) -> Option<[f64; 2]> {
     let value = |values: &[Option<f64>], index: usize| values.get(index).copied().flatten();
     let (a, b, pairing): (Vec<f64>, Vec<f64>, _) = if shared.is_empty() {
         let all = |values: &[Option<f64>]| values.iter().copied().flatten().collect();
         (all(a), all(b), Pairing::Unpaired)
     } else {
-        let (a, b) = shared.iter().filter_map(|&(i, j)| Some((value(a, i)?, value(b, j)?))).unzip();
+        let (a, b) = shared
+            .iter()
+            .filter_map(|&(i, j)| Some((value(a, i)?, value(b, j)?)))
+            .unzip();
         (a, b, Pairing::Paired)
     };
     let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len() as f64;
@@ -322,7 +438,10 @@ mod tests {
     #[test]
     fn clients_that_ignore_the_request_rate_are_found() {
         let ignores = |offered, served| {
-            let result = LoadTestResult { served_per_s: served, ..create_load_test_result(offered, served) };
+            let result = LoadTestResult {
+                served_per_s: served,
+                ..create_load_test_result(offered, served)
+            };
             result.ignores_request_rate(SimDuration::from_secs(10))
         };
         assert!(ignores(100.0, 800.0) && ignores(0.1, 50.0));
@@ -334,10 +453,17 @@ mod tests {
         let (mut rates, mut last) = (Vec::new(), Vec::new());
         while let Some(rate) = choose_next_request_rate(1_000.0, rates.len(), &last) {
             rates.push(rate);
-            last = vec![create_load_test_result(rate, 500.0), create_load_test_result(rate, 900.0)];
+            last = vec![
+                create_load_test_result(rate, 500.0),
+                create_load_test_result(rate, 900.0),
+            ];
         }
         assert_eq!(rates, [130.0, 200.0, 300.0, 450.0, 680.0, 1_000.0, 1_500.0]);
-        assert_eq!(choose_next_request_rate(0.0, 0, &[]), None, "no contestant completed an operation");
+        assert_eq!(
+            choose_next_request_rate(0.0, 0, &[]),
+            None,
+            "no contestant completed an operation"
+        );
         assert_eq!(
             choose_next_request_rate(1.0, MAX_RATES, &[create_load_test_result(1.0, 2.0)]),
             None,

@@ -9,7 +9,9 @@ mod stalls;
 pub mod statistics;
 
 pub use comparison::{Comparison, ContestantResults, LATENCY_STATISTICS, list_available_measures};
-pub use document::{BaselineDiff, ComparisonReport, LatencyEntry, LoadTestResult, choose_next_request_rate};
+pub use document::{
+    BaselineDiff, ComparisonReport, LatencyEntry, LoadTestResult, choose_next_request_rate,
+};
 pub use observation::{MEASURES, MeasureId, MeasuredQuantity, Observation, OperationTiming};
 pub use output::{
     BY_THROUGHPUT, ComparisonChart, create_html_page, describe_contestant_differences,

@@ -1,9 +1,9 @@
-//! The latencies exclude the warm-up, because the first election would distort them.
-//! Messages, bytes and disk syncs are counted for the whole run. So are losses and outages, which therefore equal
-//! those of `atropos run`.
+//! The latencies exclude the warm-up, because the first election would distort them. Messages,
+//! bytes and disk syncs are counted for the whole run. So are losses and outages, which therefore
+//! equal those of `atropos run`.
 //!
-//! If timed-out operations were ignored, a protocol that never responds would look fast. The latency of a
-//! timed-out operation is the client timeout.
+//! If timed-out operations were ignored, a protocol that never responds would look fast. The
+//! latency of a timed-out operation is the client timeout.
 
 use super::stalls::StalledLatency;
 use super::statistics::BetterDirection::{self, Less, More};
@@ -48,7 +48,8 @@ measures! {
     LongestOutage = "longest_outage_s", "longest time without a success", "s", Less;
     /// The total outage time contains only outages that are longer than `clients.retry`.
     TotalOutage = "total_outage_s", "all times without a success", "s", Less;
-    /// The recovery from a fault ends with the first response to an operation that began after the fault.
+    /// The recovery from a fault ends with the first response to an operation that began after the
+    /// fault.
     Recovery = "recovery_ms", "after a fault", "ms", Less;
     Messages = "messages_per_operation", "messages", "/op", Less;
     Bytes = "bytes_per_operation", "bytes", "/op", Less;
@@ -69,13 +70,34 @@ measures! {
 
 /// These measures are figures that all commands report.
 pub(super) const SHARED_MEASURES: [(MeasureId, Figure); 7] = [
-    (MeasureId::LostWrites, FigureGroup::Losses.figure(FigureField::Lost)),
-    (MeasureId::DirtyReads, FigureGroup::Losses.figure(FigureField::DirtyReads)),
-    (MeasureId::Outage, FigureGroup::Outages.figure(FigureField::Longest)),
-    (MeasureId::WriteOutage, FigureGroup::WriteOutages.figure(FigureField::Longest)),
-    (MeasureId::WriteOutageKeys, FigureGroup::WriteOutages.figure(FigureField::AffectedPercent)),
-    (MeasureId::ReadOutage, FigureGroup::ReadOutages.figure(FigureField::Longest)),
-    (MeasureId::ReadOutageKeys, FigureGroup::ReadOutages.figure(FigureField::AffectedPercent)),
+    (
+        MeasureId::LostWrites,
+        FigureGroup::Losses.figure(FigureField::Lost),
+    ),
+    (
+        MeasureId::DirtyReads,
+        FigureGroup::Losses.figure(FigureField::DirtyReads),
+    ),
+    (
+        MeasureId::Outage,
+        FigureGroup::Outages.figure(FigureField::Longest),
+    ),
+    (
+        MeasureId::WriteOutage,
+        FigureGroup::WriteOutages.figure(FigureField::Longest),
+    ),
+    (
+        MeasureId::WriteOutageKeys,
+        FigureGroup::WriteOutages.figure(FigureField::AffectedPercent),
+    ),
+    (
+        MeasureId::ReadOutage,
+        FigureGroup::ReadOutages.figure(FigureField::Longest),
+    ),
+    (
+        MeasureId::ReadOutageKeys,
+        FigureGroup::ReadOutages.figure(FigureField::AffectedPercent),
+    ),
 ];
 
 #[derive(Clone, Debug, Default)]
@@ -147,56 +169,116 @@ impl Observation {
         if let Some(topology) = &scenario.network.topology {
             let clients = (0..scenario.clients.clients).map(ClientId);
             let places = clients.map_while(|client| topology.find_place_of_client(client));
-            client_regions.extend(places.map(|place| intern_string(place.region(), &mut self.regions)));
+            client_regions
+                .extend(places.map(|place| intern_string(place.region(), &mut self.regions)));
         }
-        let (begin, end) = (SimTime::ZERO + scenario.warmup, SimTime::ZERO + scenario.duration);
+        let (begin, end) = (
+            SimTime::ZERO + scenario.warmup,
+            SimTime::ZERO + scenario.duration,
+        );
         let tenth = SimDuration::from_ns(end.since(begin).as_ns() / 10);
         let time = |index: usize| history.events[index].time;
         let mut has_timed_out = Vec::new();
-        for operation in operations.iter().filter(|operation| operation.outcome != Completion::Fail) {
-            let Some(began) = time(operation.invoked).filter(|began| *began >= begin) else { continue };
+        for operation in operations
+            .iter()
+            .filter(|operation| operation.outcome != Completion::Fail)
+        {
+            let Some(began) = time(operation.invoked).filter(|began| *began >= begin) else {
+                continue;
+            };
             // Unanswered operations from the last moments of a run are ignored.
             let is_unanswered = end.since(began) > scenario.clients.retry.min(tenth);
-            let Some(ended) = operation.returned.map_or(is_unanswered.then_some(end), time) else { continue };
+            let Some(ended) = operation
+                .returned
+                .map_or(is_unanswered.then_some(end), time)
+            else {
+                continue;
+            };
             has_timed_out.push(operation.outcome == Completion::Info);
             let kind = intern_string(operation.f.name(), &mut self.kinds);
             // All process numbers of a client have the same remainder modulo the number of clients.
-            let client = operation.process.checked_rem(client_regions.len() as u64).unwrap_or(0);
+            let client = operation
+                .process
+                .checked_rem(client_regions.len() as u64)
+                .unwrap_or(0);
             let region = client_regions.get(client as usize).copied().unwrap_or(0);
-            self.timings.push(OperationTiming { began, latency: ended.since(began), kind, region });
+            self.timings.push(OperationTiming {
+                began,
+                latency: ended.since(began),
+                kind,
+                region,
+            });
         }
 
-        let timed_out = has_timed_out.iter().filter(|has_timed_out| **has_timed_out).count() as u64;
-        self.store_value(MeasureId::Unanswered, calculate_percentage(timed_out, self.timings.len() as u64));
+        let timed_out = has_timed_out
+            .iter()
+            .filter(|has_timed_out| **has_timed_out)
+            .count() as u64;
+        self.store_value(
+            MeasureId::Unanswered,
+            calculate_percentage(timed_out, self.timings.len() as u64),
+        );
         self.stalled = StalledLatency::new(&self.timings, &has_timed_out);
     }
 
     fn measure_latency(&mut self) {
         use MeasureId::{Max, Mean, P50, P90, P99, P999};
-        let mut sorted: Vec<SimDuration> = self.timings.iter().map(|timing| timing.latency).collect();
+        let mut sorted: Vec<SimDuration> =
+            self.timings.iter().map(|timing| timing.latency).collect();
         sorted.sort_unstable();
-        let total: u128 = sorted.iter().map(|latency| u128::from(latency.as_ns())).sum();
-        self.store_value(Mean, (!sorted.is_empty()).then(|| total as f64 / sorted.len() as f64 / 1e6));
-        for (measure, thousandths) in [(P50, 500), (P90, 900), (P99, 990), (P999, 999), (Max, 1_000)] {
+        let total: u128 = sorted
+            .iter()
+            .map(|latency| u128::from(latency.as_ns()))
+            .sum();
+        self.store_value(
+            Mean,
+            (!sorted.is_empty()).then(|| total as f64 / sorted.len() as f64 / 1e6),
+        );
+        for (measure, thousandths) in [
+            (P50, 500),
+            (P90, 900),
+            (P99, 990),
+            (P999, 999),
+            (Max, 1_000),
+        ] {
             let rank = (sorted.len() * thousandths).div_ceil(1_000).max(1);
-            self.store_value(measure, sorted.get(rank - 1).map(|latency| latency.as_ms_f64()));
+            self.store_value(
+                measure,
+                sorted.get(rank - 1).map(|latency| latency.as_ms_f64()),
+            );
         }
     }
 
-    fn measure_run(&mut self, scenario: &Scenario, outcome: &Outcome, operations: &[HistoryOperation]) {
+    fn measure_run(
+        &mut self,
+        scenario: &Scenario,
+        outcome: &Outcome,
+        operations: &[HistoryOperation],
+    ) {
         let time = |index: usize| outcome.history.events[index].time.unwrap_or_default();
-        let ok = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
-        let ok: Vec<_> = ok.filter_map(|one| Some((time(one.invoked), time(one.returned?)))).collect();
+        let ok = operations
+            .iter()
+            .filter(|operation| operation.outcome == Completion::Ok);
+        let ok: Vec<_> = ok
+            .filter_map(|one| Some((time(one.invoked), time(one.returned?))))
+            .collect();
         let mut ends: Vec<SimTime> = ok.iter().map(|(_, ended)| *ended).collect();
         ends.sort_unstable();
 
         let (begin, end) = (SimTime::ZERO + scenario.warmup, scenario.end_of_workload());
         let seconds = end.since(begin).as_secs_f64();
         // A response after the warm-up counts, even if its operation began during the warm-up.
-        let completed = ends.iter().filter(|ended| (begin..=end).contains(ended)).count();
-        self.store_value(MeasureId::Throughput, (seconds > 0.0).then(|| completed as f64 / seconds));
+        let completed = ends
+            .iter()
+            .filter(|ended| (begin..=end).contains(ended))
+            .count();
+        self.store_value(
+            MeasureId::Throughput,
+            (seconds > 0.0).then(|| completed as f64 / seconds),
+        );
 
-        let [longest, total] = measure_outages(&ends, (begin, end.max(begin)), scenario.clients.retry);
+        let [longest, total] =
+            measure_outages(&ends, (begin, end.max(begin)), scenario.clients.retry);
         self.store_value(MeasureId::LongestOutage, longest.as_secs_f64());
         self.store_value(MeasureId::TotalOutage, total.as_secs_f64());
         let recoveries = measure_recovery_times(&outcome.strikes, &ok, (begin, end));
@@ -205,7 +287,8 @@ impl Observation {
         self.store_value(MeasureId::Recovery, mean);
 
         let counters = &outcome.counters;
-        let per_operation = |count: u64| (!ends.is_empty()).then(|| count as f64 / ends.len() as f64);
+        let per_operation =
+            |count: u64| (!ends.is_empty()).then(|| count as f64 / ends.len() as f64);
         self.store_value(MeasureId::Messages, per_operation(counters.messages_sent));
         if self.figures.reports(OptionalFigure::BytesSent) {
             self.store_value(MeasureId::Bytes, per_operation(counters.bytes_sent));
@@ -214,23 +297,40 @@ impl Observation {
             self.store_value(MeasureId::LeaderTerms, outcome.leader_terms as f64);
         }
         self.store_value(MeasureId::Syncs, per_operation(counters.syncs));
-        if let Some(lags) = outcome.measures.staleness.as_ref().and_then(|staleness| staleness.found) {
-            self.store_value(MeasureId::StaleReads, calculate_percentage(lags.stale, lags.reads));
-            self.store_value(MeasureId::Staleness, lags.time_behind.map(SimDuration::as_ms_f64));
+        if let Some(lags) = outcome
+            .measures
+            .staleness
+            .as_ref()
+            .and_then(|staleness| staleness.found)
+        {
+            self.store_value(
+                MeasureId::StaleReads,
+                calculate_percentage(lags.stale, lags.reads),
+            );
+            self.store_value(
+                MeasureId::Staleness,
+                lags.time_behind.map(SimDuration::as_ms_f64),
+            );
         }
 
         for (measure, Figure { group, field }) in SHARED_MEASURES {
             let value = self.figures.get(group, field);
-            self.store_value(measure, value.map(|value| field.unit().convert_to_number(value)));
+            self.store_value(
+                measure,
+                value.map(|value| field.unit().convert_to_number(value)),
+            );
         }
     }
 }
 
 fn intern_string(name: &str, names: &mut Vec<String>) -> u16 {
-    let index = names.iter().position(|known| known == name).unwrap_or_else(|| {
-        names.push(name.to_owned());
-        names.len() - 1
-    });
+    let index = names
+        .iter()
+        .position(|known| known == name)
+        .unwrap_or_else(|| {
+            names.push(name.to_owned());
+            names.len() - 1
+        });
     index as u16
 }
 
@@ -239,11 +339,18 @@ fn calculate_percentage(part: u64, whole: u64) -> Option<f64> {
 }
 
 /// Returns the longest outage, and the sum of all outages that are longer than `min`.
-fn measure_outages(ends: &[SimTime], (from, to): (SimTime, SimTime), min: SimDuration) -> [SimDuration; 2] {
+fn measure_outages(
+    ends: &[SimTime],
+    (from, to): (SimTime, SimTime),
+    min: SimDuration,
+) -> [SimDuration; 2] {
     let ends = ends.iter().copied().filter(|at| (from..=to).contains(at));
     let times: Vec<SimTime> = [from].into_iter().chain(ends).chain([to]).collect();
     let gaps = times.windows(2).map(|pair| pair[1].since(pair[0]));
-    let total = gaps.clone().filter(|gap| *gap > min).fold(SimDuration::ZERO, |sum, gap| sum + gap);
+    let total = gaps
+        .clone()
+        .filter(|gap| *gap > min)
+        .fold(SimDuration::ZERO, |sum, gap| sum + gap);
     [gaps.max().unwrap_or_default(), total]
 }
 
@@ -259,8 +366,12 @@ fn measure_recovery_times(
     for (index, (_, ended)) in operations.iter().enumerate().rev() {
         first_success[index] = first_success[index + 1].min(*ended);
     }
-    let harmful = faults.iter().filter(|fault| !NOT_DISRUPTIVE.contains(&fault.kind));
-    let times = harmful.map(|fault| fault.at).filter(|at| (begin..end).contains(at));
+    let harmful = faults
+        .iter()
+        .filter(|fault| !NOT_DISRUPTIVE.contains(&fault.kind));
+    let times = harmful
+        .map(|fault| fault.at)
+        .filter(|at| (begin..end).contains(at));
     let next = |at: SimTime| operations.partition_point(|(began, _)| *began < at);
     times.map(|at| first_success[next(at)].since(at)).collect()
 }
@@ -292,7 +403,10 @@ mod tests {
     /// `lost_writes` keeps the name that it had in earlier releases.
     #[test]
     fn shared_measures_have_the_names_of_their_figures() {
-        for (id, figure) in SHARED_MEASURES.into_iter().filter(|(id, _)| *id != MeasureId::LostWrites) {
+        for (id, figure) in SHARED_MEASURES
+            .into_iter()
+            .filter(|(id, _)| *id != MeasureId::LostWrites)
+        {
             assert_eq!(MEASURES[id as usize].name, figure.name_column());
         }
     }
@@ -300,22 +414,46 @@ mod tests {
     #[test]
     fn outages_at_the_start_and_end_of_a_run_are_counted() {
         let outages = |successes: &[u64]| {
-            let successes: Vec<SimTime> = successes.iter().copied().map(time_from_seconds).collect();
-            super::measure_outages(&successes, (time_from_seconds(10), time_from_seconds(100)), SECONDS(10))
+            let successes: Vec<SimTime> =
+                successes.iter().copied().map(time_from_seconds).collect();
+            super::measure_outages(
+                &successes,
+                (time_from_seconds(10), time_from_seconds(100)),
+                SECONDS(10),
+            )
         };
         assert_eq!(outages(&[]), [SECONDS(90), SECONDS(90)]);
-        assert_eq!(outages(&[5, 20, 30, 60, 95, 200]), [SECONDS(35), SECONDS(65)]);
-        assert_eq!(outages(&[15, 25, 35, 45, 55, 65, 75, 85, 95]), [SECONDS(10), SECONDS(0)]);
+        assert_eq!(
+            outages(&[5, 20, 30, 60, 95, 200]),
+            [SECONDS(35), SECONDS(65)]
+        );
+        assert_eq!(
+            outages(&[15, 25, 35, 45, 55, 65, 75, 85, 95]),
+            [SECONDS(10), SECONDS(0)]
+        );
     }
 
     #[test]
     fn recovery_ignores_operations_that_began_before_the_fault() {
-        let fault = |kind, s| FaultOccurrence { kind, at: time_from_seconds(s), until: time_from_seconds(s) };
-        let faults = [fault("crash", 5), fault("crash", 20), fault("heal", 25), fault("pause", 60)];
+        let fault = |kind, s| FaultOccurrence {
+            kind,
+            at: time_from_seconds(s),
+            until: time_from_seconds(s),
+        };
+        let faults = [
+            fault("crash", 5),
+            fault("crash", 20),
+            fault("heal", 25),
+            fault("pause", 60),
+        ];
         let operations = [(11, 12), (19, 21), (22, 40), (23, 30), (50, 51)]
             .map(|(a, b)| (time_from_seconds(a), time_from_seconds(b)));
         assert_eq!(
-            measure_recovery_times(&faults, &operations, (time_from_seconds(10), time_from_seconds(100))),
+            measure_recovery_times(
+                &faults,
+                &operations,
+                (time_from_seconds(10), time_from_seconds(100))
+            ),
             [SECONDS(10), SECONDS(40)]
         );
     }

@@ -3,15 +3,16 @@
 use super::observation::SHARED_MEASURES;
 use super::statistics::describe_speedup;
 use super::{
-    Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId, MeasuredQuantity,
-    list_available_measures,
+    Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId,
+    MeasuredQuantity, list_available_measures,
 };
 use crate::history::shorten_text;
 use crate::monitor::ProtocolEvents;
 use crate::report::accounts::prefix_lower_bound;
 use crate::report::charts::{
-    Curve, OutageBar, draw_latency_by_throughput, draw_latency_distribution, draw_latency_over_time,
-    draw_outage_bars, format_html_page, format_html_section, format_html_table,
+    Curve, OutageBar, draw_latency_by_throughput, draw_latency_distribution,
+    draw_latency_over_time, draw_outage_bars, format_html_page, format_html_section,
+    format_html_table,
 };
 use crate::report::figures::{NOT_REPORTED, repeats_account};
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
@@ -20,24 +21,46 @@ use crate::report::{Table, format_counter_name};
 
 pub fn format_comparison_tables(comparison: &Comparison) -> String {
     use MeasureId::*;
-    let Comparison { contestants, seeds, duration, warmup, .. } = comparison;
+    let Comparison {
+        contestants,
+        seeds,
+        duration,
+        warmup,
+        ..
+    } = comparison;
     let name = style_text(HEADING, escape_for_terminal(&comparison.scenario));
     let counts = format!("{} contestants, {} seeds", contestants.len(), seeds.len());
     let mut text = format!("{name}: {counts}, {duration} each without the first {warmup}\n");
-    text.extend(comparison.description.iter().map(|description| escape_for_terminal(description) + "\n"));
+    text.extend(
+        comparison
+            .description
+            .iter()
+            .map(|description| escape_for_terminal(description) + "\n"),
+    );
 
     let mut losses = vec![LostWrites, DirtyReads];
     if list_available_measures(comparison).any(|(index, _)| index == StaleReads as usize) {
         losses.extend([StaleReads, Staleness]);
     }
     text += &format_measures(comparison, "lost and stale data", &losses);
-    text +=
-        &format_measures(comparison, "outages", &[WriteOutage, WriteOutageKeys, ReadOutage, ReadOutageKeys]);
+    text += &format_measures(
+        comparison,
+        "outages",
+        &[WriteOutage, WriteOutageKeys, ReadOutage, ReadOutageKeys],
+    );
     text += &format_measures(comparison, "service", &[Unanswered, Throughput, Recovery]);
 
-    text += &format_contestant_table(comparison, "latency in ms", LATENCY_STATISTICS, |contestant| {
-        contestant.latencies.calculate_statistics_in_ms().map(format_milliseconds)
-    });
+    text += &format_contestant_table(
+        comparison,
+        "latency in ms",
+        LATENCY_STATISTICS,
+        |contestant| {
+            contestant
+                .latencies
+                .calculate_statistics_in_ms()
+                .map(format_milliseconds)
+        },
+    );
     text += &format_latency_group_table(comparison);
     text += &format_measures(comparison, "work", &[Messages, Bytes, Syncs, LeaderTerms]);
     text += &format_protocol_counters(comparison);
@@ -57,22 +80,38 @@ fn format_contestant_table<'a, R: IntoIterator<Item = String>>(
 ) -> String {
     let mut table = Table::default();
     table.add_heading(title, columns);
-    comparison.contestants.iter().for_each(|one| table.add_row(&format!("  {}", one.name), cells(one)));
+    comparison
+        .contestants
+        .iter()
+        .for_each(|one| table.add_row(&format!("  {}", one.name), cells(one)));
     format!("\n{table}")
 }
 
 fn format_latency_group_table(comparison: &Comparison) -> String {
     let mut groups: Vec<&str> = Vec::new();
-    for (group, _) in comparison.contestants.iter().flat_map(|one| one.list_latency_distributions().skip(1)) {
+    for (group, _) in comparison
+        .contestants
+        .iter()
+        .flat_map(|one| one.list_latency_distributions().skip(1))
+    {
         if !groups.contains(&group) {
             groups.push(group);
         }
     }
-    let names = groups.iter().map(|group| group.trim_start_matches("region:"));
+    let names = groups
+        .iter()
+        .map(|group| group.trim_start_matches("region:"));
     format_contestant_table(comparison, "mean in ms", names, |contestant| {
-        let latencies = |group| contestant.list_latency_distributions().find(|(name, _)| name == group);
+        let latencies = |group| {
+            contestant
+                .list_latency_distributions()
+                .find(|(name, _)| name == group)
+        };
         let mean = |group| latencies(group).and_then(|(_, own)| own.calculate_mean_in_ms());
-        groups.iter().map(|group| format_milliseconds(mean(group))).collect::<Vec<_>>()
+        groups
+            .iter()
+            .map(|group| format_milliseconds(mean(group)))
+            .collect::<Vec<_>>()
     })
 }
 
@@ -81,15 +120,24 @@ fn format_milliseconds(ms: Option<f64>) -> String {
 }
 
 fn format_measures(comparison: &Comparison, title: &str, ids: &[MeasureId]) -> String {
-    format_contestant_table(comparison, title, ids.iter().map(|id| MEASURES[*id as usize].title), |one| {
-        ids.iter().map(|id| format_mean(one, *id)).collect::<Vec<_>>()
-    })
+    format_contestant_table(
+        comparison,
+        title,
+        ids.iter().map(|id| MEASURES[*id as usize].title),
+        |one| {
+            ids.iter()
+                .map(|id| format_mean(one, *id))
+                .collect::<Vec<_>>()
+        },
+    )
 }
 
 fn format_mean(contestant: &ContestantResults, id: MeasureId) -> String {
     let Some((mean, _)) = contestant.mean(id as usize) else {
-        let is_optional =
-            matches!(id, MeasureId::LostWrites | MeasureId::DirtyReads | MeasureId::LeaderTerms);
+        let is_optional = matches!(
+            id,
+            MeasureId::LostWrites | MeasureId::DirtyReads | MeasureId::LeaderTerms
+        );
         let has_messages = contestant.mean(MeasureId::Messages as usize).is_some();
         let is_unreported = is_optional || (id == MeasureId::Bytes && has_messages);
         return if is_unreported { NOT_REPORTED } else { "-" }.to_owned();
@@ -105,20 +153,38 @@ fn format_mean(contestant: &ContestantResults, id: MeasureId) -> String {
 }
 
 fn is_lower_bound(contestant: &ContestantResults, measure: usize) -> bool {
-    let shared = SHARED_MEASURES.iter().find(|(id, _)| *id as usize == measure);
+    let shared = SHARED_MEASURES
+        .iter()
+        .find(|(id, _)| *id as usize == measure);
     shared.is_some_and(|(_, figure)| contestant.figures.is_lower_bound(*figure))
 }
 
-/// The table has a row for each counter, because protocols have more counters than a line has room for.
+/// The table has a row for each counter, because protocols have more counters than a line has room
+/// for.
 fn format_protocol_counters(comparison: &Comparison) -> String {
     let contestants = &comparison.contestants;
     let mut rows: Vec<(&str, Vec<Option<f64>>)> = Vec::new();
     for (event, names) in ProtocolEvents::NAMES.into_iter().enumerate() {
-        rows.push((names[0], contestants.iter().map(|one| one.calculate_event_mean(event)).collect()));
+        rows.push((
+            names[0],
+            contestants
+                .iter()
+                .map(|one| one.calculate_event_mean(event))
+                .collect(),
+        ));
     }
-    for name in comparison.list_protocol_counters().into_iter().filter(|name| !repeats_account(name)) {
+    for name in comparison
+        .list_protocol_counters()
+        .into_iter()
+        .filter(|name| !repeats_account(name))
+    {
         let calculate_mean = |contestant: &ContestantResults| {
-            contestant.figures.list_counters().find(|(own, _)| *own == name)?.1.calculate_mean()
+            contestant
+                .figures
+                .list_counters()
+                .find(|(own, _)| *own == name)?
+                .1
+                .calculate_mean()
         };
         rows.push((name, contestants.iter().map(calculate_mean).collect()));
     }
@@ -128,9 +194,16 @@ fn format_protocol_counters(comparison: &Comparison) -> String {
     }
 
     let mut table = Table::default();
-    table.add_heading("protocol counters", contestants.iter().map(|contestant| contestant.name.as_str()));
+    table.add_heading(
+        "protocol counters",
+        contestants
+            .iter()
+            .map(|contestant| contestant.name.as_str()),
+    );
     for (name, means) in rows {
-        let cells = means.iter().map(|mean| mean.map_or_else(|| "-".to_owned(), |mean| format!("{mean:.2}")));
+        let cells = means
+            .iter()
+            .map(|mean| mean.map_or_else(|| "-".to_owned(), |mean| format!("{mean:.2}")));
         table.add_row(&format!("  {}", format_counter_name(name)), cells);
     }
     format!("\n{table}")
@@ -142,9 +215,15 @@ pub(crate) fn describe_losses_and_outages(comparison: &Comparison) -> Vec<String
     for contestant in &comparison.contestants {
         let mut facts = Vec::new();
         if let Some(losses) = contestant.figures.describe_losses() {
-            facts.push(format!("{losses}; {}", describe_checked_levels(&contestant.levels)));
+            facts.push(format!(
+                "{losses}; {}",
+                describe_checked_levels(&contestant.levels)
+            ));
         }
-        if contestant.mean(MeasureId::Unanswered as usize).is_some_and(|(mean, _)| mean > 0.0) {
+        if contestant
+            .mean(MeasureId::Unanswered as usize)
+            .is_some_and(|(mean, _)| mean > 0.0)
+        {
             facts.push(format!(
                 "{} of the operations unanswered",
                 format_mean(contestant, MeasureId::Unanswered)
@@ -159,7 +238,8 @@ pub(crate) fn describe_losses_and_outages(comparison: &Comparison) -> Vec<String
     lines
 }
 
-/// Returns the sentences that follow the number of runs in the closing line, each with a space before it.
+/// Returns the sentences that follow the number of runs in the closing line, each with a space
+/// before it.
 pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
     let mut text = String::new();
     let mut unavailable = Vec::new();
@@ -175,7 +255,10 @@ pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
     }
 
     if !unavailable.is_empty() {
-        text += &format!(" An outage lasted to the end of a run of {}.", unavailable.join(", "));
+        text += &format!(
+            " An outage lasted to the end of a run of {}.",
+            unavailable.join(", ")
+        );
     }
     text
 }
@@ -184,36 +267,57 @@ pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
 fn describe_skipped_faults(comparison: &Comparison) -> Vec<String> {
     let runs = comparison.seeds.len();
     let line = |contestant: &ContestantResults| {
-        let (name, count) = (shorten_text(&contestant.name), contestant.runs_with_skipped_faults);
+        let (name, count) = (
+            shorten_text(&contestant.name),
+            contestant.runs_with_skipped_faults,
+        );
         format!("{name}: {count} of {runs} runs skipped a fault that had no matching target")
     };
-    comparison.contestants.iter().filter(|one| one.runs_with_skipped_faults > 0).map(line).collect()
+    comparison
+        .contestants
+        .iter()
+        .filter(|one| one.runs_with_skipped_faults > 0)
+        .map(line)
+        .collect()
 }
 
 pub fn format_latency_under_load(load: &[LoadTestResult]) -> Table {
     let mut sorted: Vec<&LoadTestResult> = load.iter().collect();
-    sorted.sort_by_key(|served| load.iter().position(|first| first.contestant == served.contestant));
+    sorted.sort_by_key(|served| {
+        load.iter()
+            .position(|first| first.contestant == served.contestant)
+    });
     let mut table = Table::default();
     table.add_heading("load", ["offered", "served", "mean ms", "p50 ms", "p99 ms"]);
     for served in sorted {
         let rates = [served.offered_per_s, served.served_per_s].map(|rate| format!("{rate:.1}/s"));
         let latencies = [served.mean_ms, served.p50_ms, served.p99_ms].map(|ms| format!("{ms:.3}"));
-        table.add_row(&format!("  {}", served.contestant), rates.into_iter().chain(latencies));
+        table.add_row(
+            &format!("  {}", served.contestant),
+            rates.into_iter().chain(latencies),
+        );
     }
     table
 }
 
-pub fn describe_contestant_differences(comparison: &Comparison) -> Vec<(&'static str, Vec<String>)> {
+pub fn describe_contestant_differences(
+    comparison: &Comparison,
+) -> Vec<(&'static str, Vec<String>)> {
     const COMPARED_MEASURES: [(MeasureId, &str); 3] = [
         (MeasureId::Mean, "mean latency"),
         (MeasureId::P99, "99th percentile of the latency"),
         (MeasureId::Throughput, "throughput"),
     ];
-    let rankings = COMPARED_MEASURES.iter().map(|&(id, title)| (title, rank_contestants(comparison, id)));
-    rankings.filter(|(_, sentences)| !sentences.is_empty()).collect()
+    let rankings = COMPARED_MEASURES
+        .iter()
+        .map(|&(id, title)| (title, rank_contestants(comparison, id)));
+    rankings
+        .filter(|(_, sentences)| !sentences.is_empty())
+        .collect()
 }
 
-/// Compares the best contestant with the others. A value that consists of stalls and timeouts is not ranked.
+/// Compares the best contestant with the others. A value that consists of stalls and timeouts is
+/// not ranked.
 fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
     let measure = id as usize;
     let better = MEASURES[measure].better;
@@ -232,12 +336,16 @@ fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
             ranked.push((index, better.find_worse_sign() * mean));
         }
     }
-    let Some(&(best, _)) = ranked.iter().min_by(|a, b| a.1.total_cmp(&b.1)) else { return unranked };
+    let Some(&(best, _)) = ranked.iter().min_by(|a, b| a.1.total_cmp(&b.1)) else {
+        return unranked;
+    };
 
     let winner = &comparison.contestants[best];
     let mut sentences = Vec::new();
     for &(other, _) in ranked.iter().filter(|(other, _)| *other != best) {
-        let Some((contrast, _)) = comparison.contrast(best, other, measure) else { continue };
+        let Some((contrast, _)) = comparison.contrast(best, other, measure) else {
+            continue;
+        };
         let mut sentence = describe_speedup(&name(best), &name(other), &contrast, better);
         if contrast.is_detected() && winner.figures.describe_losses().is_some() {
             let lost = format_mean(winner, MeasureId::LostWrites);
@@ -258,18 +366,35 @@ pub struct ComparisonChart {
 
 pub const BY_THROUGHPUT: &str = "latency-by-throughput.svg";
 
-pub fn draw_comparison_charts(comparison: &Comparison, load: &[LoadTestResult]) -> Vec<ComparisonChart> {
+pub fn draw_comparison_charts(
+    comparison: &Comparison,
+    load: &[LoadTestResult],
+) -> Vec<ComparisonChart> {
     let curves = |points: &dyn Fn(&ContestantResults) -> Vec<(f64, f64)>| -> Vec<Curve> {
         let contestants = comparison.contestants.iter();
-        contestants.map(|one| Curve { name: one.name.clone(), points: points(one) }).collect()
+        contestants
+            .map(|one| Curve {
+                name: one.name.clone(),
+                points: points(one),
+            })
+            .collect()
     };
     let outage = |contestant: &ContestantResults| {
         let measure = MeasureId::Outage as usize;
         let (mean, interval) = contestant.mean(measure)?;
         let bounds = interval.map_or([mean; 3], |interval| [mean, interval.low, interval.high]);
         let [value, low, high] = bounds.map(|ms| ms / 1e3);
-        let bound = if is_lower_bound(contestant, measure) { " (at least)" } else { "" };
-        Some(OutageBar { name: format!("{}{bound}", contestant.name), value, low, high })
+        let bound = if is_lower_bound(contestant, measure) {
+            " (at least)"
+        } else {
+            ""
+        };
+        Some(OutageBar {
+            name: format!("{}{bound}", contestant.name),
+            value,
+            low,
+            high,
+        })
     };
     let outages: Vec<OutageBar> = comparison.contestants.iter().filter_map(outage).collect();
     let over_time = curves(&|contestant| comparison.list_latencies_over_time(contestant));
@@ -277,35 +402,41 @@ pub fn draw_comparison_charts(comparison: &Comparison, load: &[LoadTestResult]) 
         ComparisonChart {
             file: "latency.svg",
             heading: "Latency",
-            words: "Share of operations that took no longer than the given latency, over all seeds. A curve further \
-                    to the left is faster. The upper end of a curve shows the tail latency.",
+            words: "Share of operations that took no longer than the given latency, over all \
+                 seeds. A curve further to the left is faster. The upper end of a curve shows \
+                 the tail latency.",
             svg: draw_latency_distribution(&curves(&|one| one.latencies.list_latency_cdf_points())),
         },
         ComparisonChart {
             file: "latency-over-time.svg",
             heading: "Latency over time",
-            words: "Mean latency of the operations by their start time, over all seeds. A band marks a fault that \
-                    was active in most runs.",
+            words: "Mean latency of the operations by their start time, over all seeds. A band \
+                 marks a fault that was active in most runs.",
             svg: draw_latency_over_time(&over_time, &comparison.find_frequent_fault_periods()),
         },
         ComparisonChart {
             file: "outages.svg",
             heading: "Outages",
-            words: "Longest time in which the reads or the writes of a shard, or of the whole cluster, failed, timed \
-                    out or stalled: the mean over all seeds, with its 95 % confidence interval.",
+            words: "Longest time in which the reads or the writes of a shard, or of the whole \
+                 cluster, failed, timed out or stalled: the mean over all seeds, with its 95 % \
+                 confidence interval.",
             svg: draw_outage_bars(&outages),
         },
     ];
     if !load.is_empty() {
         let by_throughput = curves(&|contestant| {
-            let own = load.iter().filter(|served| served.contestant == contestant.name);
-            own.map(|served| (served.served_per_s, served.mean_ms)).collect()
+            let own = load
+                .iter()
+                .filter(|served| served.contestant == contestant.name);
+            own.map(|served| (served.served_per_s, served.mean_ms))
+                .collect()
         });
         pictures.push(ComparisonChart {
             file: BY_THROUGHPUT,
             heading: "Latency under load",
-            words: "Latency under increasing load. Clients start operations at a fixed rate, even if earlier \
-                    operations are unanswered. A contestant is saturated where its curve turns upwards.",
+            words: "Latency under increasing load. Clients start operations at a fixed rate, \
+                 even if earlier operations are unanswered. A contestant is saturated where its \
+                 curve turns upwards.",
             svg: draw_latency_by_throughput(&by_throughput),
         });
     }
@@ -313,12 +444,20 @@ pub fn draw_comparison_charts(comparison: &Comparison, load: &[LoadTestResult]) 
 }
 
 pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -> String {
-    let Comparison { description, seeds, duration, warmup, .. } = comparison;
+    let Comparison {
+        description,
+        seeds,
+        duration,
+        warmup,
+        ..
+    } = comparison;
     let (description, count) = (description.as_deref().unwrap_or_default(), seeds.len());
     let lead = format!(
-        "{description}\n\n{count} seeds. Each run lasts {duration}, and its first {warmup} are ignored. With the \
-         same seed, all contestants get the same operations, delays, losses and faults, so results are compared \
-         seed by seed."
+        "{description}\n\
+         \n\
+         {count} seeds. Each run lasts {duration}, and its first {warmup} are ignored. With the \
+         same seed, all contestants get the same operations, delays, losses and faults, so \
+         results are compared seed by seed."
     );
     let differences = describe_contestant_differences(comparison).into_iter();
     let differences = differences.map(|(title, lines)| {
@@ -326,7 +465,9 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
         title[..1].make_ascii_uppercase();
         format!("{title}: {}.", lines.join("; "))
     });
-    let skipped = describe_skipped_faults(comparison).into_iter().map(|line| line + ".");
+    let skipped = describe_skipped_faults(comparison)
+        .into_iter()
+        .map(|line| line + ".");
     let summary = differences.chain(skipped).collect::<Vec<_>>().join("\n\n");
     let latencies = format_html_table(&create_latency_table_rows(comparison));
     let mut sections = String::new();
@@ -339,7 +480,13 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
         );
     }
     sections += &format_html_section("Latency comparison", &summary, &latencies);
-    for ComparisonChart { heading, words, svg, .. } in pictures {
+    for ComparisonChart {
+        heading,
+        words,
+        svg,
+        ..
+    } in pictures
+    {
         sections += &format_html_section(heading, words, &format!("<figure>\n{svg}</figure>\n"));
     }
     let words = "Means over all seeds, with their 95 % confidence intervals.";
@@ -349,30 +496,59 @@ pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -
 }
 
 fn create_latency_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
-    let heading = ["latency in ms"].into_iter().chain(LATENCY_STATISTICS).map(str::to_owned).collect();
+    let heading = ["latency in ms"]
+        .into_iter()
+        .chain(LATENCY_STATISTICS)
+        .map(str::to_owned)
+        .collect();
     let row = |contestant: &ContestantResults| {
         let figures = contestant.latencies.calculate_statistics_in_ms();
         let figures = figures.map(|ms| ms.map_or_else(|| "–".to_owned(), |ms| format!("{ms:.3}")));
-        [contestant.name.clone()].into_iter().chain(figures).collect()
+        [contestant.name.clone()]
+            .into_iter()
+            .chain(figures)
+            .collect()
     };
-    [heading].into_iter().chain(comparison.contestants.iter().map(row)).collect()
+    [heading]
+        .into_iter()
+        .chain(comparison.contestants.iter().map(row))
+        .collect()
 }
 
 fn create_measure_table_rows(comparison: &Comparison) -> Vec<Vec<String>> {
-    let names = comparison.contestants.iter().map(|contestant| contestant.name.clone());
+    let names = comparison
+        .contestants
+        .iter()
+        .map(|contestant| contestant.name.clone());
     let heading = [String::new()].into_iter().chain(names).collect();
     let row = |(index, measure): (usize, &MeasuredQuantity)| {
         let cell = |contestant: &ContestantResults| {
-            let Some((mean, interval)) = contestant.mean(index) else { return "–".to_owned() };
-            let margin =
-                interval.map_or(String::new(), |interval| format!(" ± {:.3}", interval.half_width()));
-            prefix_lower_bound(is_lower_bound(contestant, index), format!("{mean:.3}{margin}"))
+            let Some((mean, interval)) = contestant.mean(index) else {
+                return "–".to_owned();
+            };
+            let margin = interval.map_or(String::new(), |interval| {
+                format!(" ± {:.3}", interval.half_width())
+            });
+            prefix_lower_bound(
+                is_lower_bound(contestant, index),
+                format!("{mean:.3}{margin}"),
+            )
         };
-        let unit = if measure.unit.is_empty() { String::new() } else { format!(" ({})", measure.unit) };
+        let unit = if measure.unit.is_empty() {
+            String::new()
+        } else {
+            format!(" ({})", measure.unit)
+        };
         let title = format!("{}{unit}", measure.title);
-        [title].into_iter().chain(comparison.contestants.iter().map(cell)).collect()
+        [title]
+            .into_iter()
+            .chain(comparison.contestants.iter().map(cell))
+            .collect()
     };
-    [heading].into_iter().chain(list_available_measures(comparison).map(row)).collect()
+    [heading]
+        .into_iter()
+        .chain(list_available_measures(comparison).map(row))
+        .collect()
 }
 
 #[cfg(test)]
@@ -386,14 +562,30 @@ mod tests {
     /// ABD has no leader, so a fault that isolates the leader is skipped.
     #[test]
     fn report_lists_protocols_with_skipped_faults() {
-        const SETTINGS: &str = "nodes = 3\nduration = \"2s\"\n[clients]\ncas = 0\n\
-            [[faults]]\nkind = \"partition\"\nisolate = \"leader\"\nevery = \"500ms\"\nfor = \"200ms\"\n";
+        const SETTINGS: &str = "nodes = 3\n\
+             duration = \"2s\"\n\
+             [clients]\n\
+             cas = 0\n\
+             [[faults]]\n\
+             kind = \"partition\"\n\
+             isolate = \"leader\"\n\
+             every = \"500ms\"\n\
+             for = \"200ms\"\n";
         let scenarios = ["raft", "abd"].map(|protocol| {
             let text = format!("protocol = \"{protocol}\"\n{SETTINGS}");
-            let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
-            (protocol.to_owned(), read(source, &registry::specs()).unwrap())
+            let source = Source {
+                path: "test.toml",
+                name: "test".to_owned(),
+                text: text.as_bytes(),
+            };
+            (
+                protocol.to_owned(),
+                read(source, &registry::specs()).unwrap(),
+            )
         });
-        let contestants = scenarios.each_ref().map(|(name, scenario)| (name.clone(), scenario));
+        let contestants = scenarios
+            .each_ref()
+            .map(|(name, scenario)| (name.clone(), scenario));
         let mut comparison = Comparison::new("test", &contestants);
         for seed in 0..3 {
             comparison.take(&contestants.each_ref().map(|(_, scenario)| {
@@ -404,7 +596,10 @@ mod tests {
         }
         let line = "abd: 3 of 3 runs skipped a fault that had no matching target";
         let text = format_comparison_tables(&comparison);
-        assert!(text.ends_with(&format!("\n\n{line}\n")) && !text.contains("raft: "), "{text}");
+        assert!(
+            text.ends_with(&format!("\n\n{line}\n")) && !text.contains("raft: "),
+            "{text}"
+        );
         assert!(create_html_page(&comparison, &[]).contains(&format!("<p>{line}.</p>")));
     }
 }

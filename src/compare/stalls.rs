@@ -1,13 +1,14 @@
-//! Finds the part of a latency statistic that comes from stalls and timeouts. Such a statistic measures outages
-//! and the timeout of clients, not the speed of a protocol.
+//! Finds the part of a latency statistic that comes from stalls and timeouts. Such a statistic
+//! measures outages and the timeout of clients, not the speed of a protocol.
 
 use std::collections::BTreeMap;
 
 use super::{MeasureId, OperationTiming};
 use crate::base::SimDuration;
 
-/// An operation stalls if it takes `STALL_FACTOR` times as long as the lower quartile of similar operations, and
-/// at least `MIN_STALL`. Unlike the median, the quartile is still a normal latency if most operations stall.
+/// An operation stalls if it takes `STALL_FACTOR` times as long as the lower quartile of similar
+/// operations, and at least `MIN_STALL`. Unlike the median, the quartile is still a normal latency
+/// if most operations stall.
 const STALL_FACTOR: u64 = 10;
 const MIN_STALL: SimDuration = SimDuration::from_ms(100);
 
@@ -34,14 +35,18 @@ impl StalledLatency {
         let thresholds = find_stall_thresholds(timings);
         let mut operations = Vec::with_capacity(timings.len());
         for (timing, has_timed_out) in timings.iter().zip(has_timed_out) {
-            let is_stalled = *has_timed_out || timing.latency >= thresholds[&(timing.kind, timing.region)];
+            let is_stalled =
+                *has_timed_out || timing.latency >= thresholds[&(timing.kind, timing.region)];
             operations.push((timing.latency, is_stalled));
         }
         operations.sort_unstable();
 
         let mut run = StalledLatency::default();
         for &(latency, is_stalled) in &operations {
-            run.mean.add(StalledPart::new(latency.as_ms_f64() / operations.len() as f64, is_stalled));
+            run.mean.add(StalledPart::new(
+                latency.as_ms_f64() / operations.len() as f64,
+                is_stalled,
+            ));
         }
         let rank = (operations.len() * 99).div_ceil(100).max(1);
         if let Some(&(latency, is_stalled)) = operations.get(rank - 1) {
@@ -55,7 +60,8 @@ impl StalledLatency {
         self.p99.add(run.p99);
     }
 
-    /// Returns the share of stalls and timeouts in a measure, if it is too large to rank the measure.
+    /// Returns the share of stalls and timeouts in a measure, if it is too large to rank the
+    /// measure.
     pub(super) fn find_excessive_share(&self, measure: MeasureId) -> Option<f64> {
         let StalledPart { stalled, whole } = match measure {
             MeasureId::Mean => self.mean,
@@ -68,7 +74,10 @@ impl StalledLatency {
 
 impl StalledPart {
     fn new(whole: f64, is_stalled: bool) -> Self {
-        StalledPart { stalled: if is_stalled { whole } else { 0.0 }, whole }
+        StalledPart {
+            stalled: if is_stalled { whole } else { 0.0 },
+            whole,
+        }
     }
 
     fn add(&mut self, other: StalledPart) {
@@ -77,12 +86,15 @@ impl StalledPart {
     }
 }
 
-/// Returns a threshold for each kind of operation and region, because a remote write is slower than a local read
-/// without any stall.
+/// Returns a threshold for each kind of operation and region, because a remote write is slower than
+/// a local read without any stall.
 fn find_stall_thresholds(timings: &[OperationTiming]) -> BTreeMap<(u16, u16), SimDuration> {
     let mut groups: BTreeMap<(u16, u16), Vec<SimDuration>> = BTreeMap::new();
     for timing in timings {
-        groups.entry((timing.kind, timing.region)).or_default().push(timing.latency);
+        groups
+            .entry((timing.kind, timing.region))
+            .or_default()
+            .push(timing.latency);
     }
 
     let mut thresholds = BTreeMap::new();
@@ -100,33 +112,53 @@ mod tests {
     use super::*;
     use crate::base::SimTime;
 
-    /// Each group has a number of operations, their kind, their latency in ms, and whether they timed out.
+    /// Each group has a number of operations, their kind, their latency in ms, and whether they
+    /// timed out.
     fn find_shares(groups: &[(usize, u16, u64, bool)]) -> [Option<f64>; 2] {
         let mut timings = Vec::new();
         let mut has_timed_out = Vec::new();
         for &(count, kind, ms, timed_out) in groups {
-            let timing =
-                OperationTiming { began: SimTime::ZERO, latency: SimDuration::from_ms(ms), kind, region: 0 };
+            let timing = OperationTiming {
+                began: SimTime::ZERO,
+                latency: SimDuration::from_ms(ms),
+                kind,
+                region: 0,
+            };
             timings.extend(vec![timing; count]);
             has_timed_out.extend(vec![timed_out; count]);
         }
 
         let run = StalledLatency::new(&timings, &has_timed_out);
-        let percent = |measure| run.find_excessive_share(measure).map(|share| (100.0 * share).round());
+        let percent = |measure| {
+            run.find_excessive_share(measure)
+                .map(|share| (100.0 * share).round())
+        };
         [MeasureId::Mean, MeasureId::P99].map(percent)
     }
 
     #[test]
     fn stalls_and_timeouts_prevent_a_ranking() {
-        assert_eq!(find_shares(&[(999, 0, 1, false), (1, 0, 9_000, false)]), [Some(90.0), None]);
-        assert_eq!(find_shares(&[(40, 0, 1, false), (60, 0, 9_000, false)]), [Some(100.0); 2]);
+        assert_eq!(
+            find_shares(&[(999, 0, 1, false), (1, 0, 9_000, false)]),
+            [Some(90.0), None]
+        );
+        assert_eq!(
+            find_shares(&[(40, 0, 1, false), (60, 0, 9_000, false)]),
+            [Some(100.0); 2]
+        );
         assert_eq!(find_shares(&[(100, 0, 50, true)]), [Some(100.0); 2]);
     }
 
     #[test]
     fn slow_operations_are_not_stalls() {
-        assert_eq!(find_shares(&[(90, 0, 1, false), (10, 1, 300, false)]), [None; 2]);
-        assert_eq!(find_shares(&[(90, 0, 1, false), (10, 0, 50, false)]), [None; 2]);
+        assert_eq!(
+            find_shares(&[(90, 0, 1, false), (10, 1, 300, false)]),
+            [None; 2]
+        );
+        assert_eq!(
+            find_shares(&[(90, 0, 1, false), (10, 0, 50, false)]),
+            [None; 2]
+        );
         assert_eq!(find_shares(&[]), [None; 2]);
     }
 }

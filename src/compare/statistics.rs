@@ -2,10 +2,10 @@
 //!
 //! * The bootstrap resamples seeds, because runs with different seeds are independent.
 //! * The operations of a run depend on one another, and are not resampled.
-//! * The intervals of small samples are widened (Hesterberg, "What Teachers Should Know about the Bootstrap",
-//!   2015, §4.3).
-//! * There is no correction for multiple comparisons. Even if two protocols are equal, about one in twenty
-//!   measures shows a difference.
+//! * The intervals of small samples are widened (Hesterberg, "What Teachers Should Know about the
+//!   Bootstrap", 2015, §4.3).
+//! * There is no correction for multiple comparisons. Even if two protocols are equal, about one in
+//!   twenty measures shows a difference.
 
 use serde::{Deserialize, Serialize};
 
@@ -33,9 +33,16 @@ impl Interval {
 pub fn estimate_mean(sample: &[f64]) -> Option<Interval> {
     let origin = choose_reference_value(sample)?;
     let values = subtract_reference_value(sample, origin);
-    let resampled = resample_means(&values, 0, RESAMPLES).into_iter().map(|[mean]| origin + mean).collect();
+    let resampled = resample_means(&values, 0, RESAMPLES)
+        .into_iter()
+        .map(|[mean]| origin + mean)
+        .collect();
     let [mean] = calculate_means(&values);
-    Some(estimate_confidence_interval(origin + mean, resampled, values.len()))
+    Some(estimate_confidence_interval(
+        origin + mean,
+        resampled,
+        values.len(),
+    ))
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -51,7 +58,8 @@ pub struct MeanDifference {
     pub difference: Interval,
     /// The ratio is `None` if a resampled mean is not positive.
     pub ratio: Option<Interval>,
-    /// Hedges' g is the difference divided by the pooled standard deviation, corrected for small samples.
+    /// Hedges' g is the difference divided by the pooled standard deviation, corrected for small
+    /// samples.
     pub effect: Option<f64>,
 }
 
@@ -64,20 +72,38 @@ impl MeanDifference {
         !self.difference.contains(0.0)
     }
 
-    fn estimate_difference(a: &[f64], b: &[f64], pairing: Pairing, count: usize) -> Option<MeanDifference> {
+    fn estimate_difference(
+        a: &[f64],
+        b: &[f64],
+        pairing: Pairing,
+        count: usize,
+    ) -> Option<MeanDifference> {
         let (origin, size) = (choose_reference_value(a)?, a.len().min(b.len()));
         choose_reference_value(b)?;
-        let (a, b) = (subtract_reference_value(a, origin), subtract_reference_value(b, origin));
+        let (a, b) = (
+            subtract_reference_value(a, origin),
+            subtract_reference_value(b, origin),
+        );
         let subtract = |([a], [b]): ([f64; 1], [f64; 1])| [a, b - a];
         let (means, resampled): ([f64; 2], Vec<[f64; 2]>) = match pairing {
             Pairing::Paired if a.len() != b.len() => return None,
             Pairing::Paired => {
-                let pairs: Vec<[f64; 2]> = a.iter().copied().zip(b.iter().copied()).map(subtract).collect();
+                let pairs: Vec<[f64; 2]> = a
+                    .iter()
+                    .copied()
+                    .zip(b.iter().copied())
+                    .map(subtract)
+                    .collect();
                 (calculate_means(&pairs), resample_means(&pairs, 0, count))
             }
             Pairing::Unpaired => {
-                let resampled = resample_means(&a, 0, count).into_iter().zip(resample_means(&b, 1, count));
-                (subtract((calculate_means(&a), calculate_means(&b))), resampled.map(subtract).collect())
+                let resampled = resample_means(&a, 0, count)
+                    .into_iter()
+                    .zip(resample_means(&b, 1, count));
+                (
+                    subtract((calculate_means(&a), calculate_means(&b))),
+                    resampled.map(subtract).collect(),
+                )
             }
         };
         let calculate_ratio = |[first, difference]: &[f64; 2]| {
@@ -87,7 +113,10 @@ impl MeanDifference {
         let ratios: Option<Vec<f64>> = resampled.iter().map(calculate_ratio).collect();
         let ratio = calculate_ratio(&means).zip(ratios);
         let [_, difference] = means;
-        let differences = resampled.into_iter().map(|[_, difference]| difference).collect();
+        let differences = resampled
+            .into_iter()
+            .map(|[_, difference]| difference)
+            .collect();
         Some(MeanDifference {
             difference: estimate_confidence_interval(difference, differences, size),
             ratio: ratio.map(|(ratio, ratios)| estimate_confidence_interval(ratio, ratios, size)),
@@ -107,14 +136,20 @@ fn subtract_reference_value(sample: &[f64], origin: f64) -> Vec<[f64; 1]> {
 }
 
 fn calculate_means<const K: usize>(rows: &[[f64; K]]) -> [f64; K] {
-    std::array::from_fn(|column| rows.iter().map(|row| row[column]).sum::<f64>() / rows.len() as f64)
+    std::array::from_fn(|column| {
+        rows.iter().map(|row| row[column]).sum::<f64>() / rows.len() as f64
+    })
 }
 
-/// Hedges' g uses the standard deviation of the samples, not of the paired differences (Lakens 2013).
+/// Hedges' g uses the standard deviation of the samples, not of the paired differences (Lakens
+/// 2013).
 fn calculate_hedges_g(a: &[[f64; 1]], b: &[[f64; 1]], difference: f64) -> Option<f64> {
     let squares = |sample: &[[f64; 1]]| {
         let [mean] = calculate_means(sample);
-        sample.iter().map(|[value]| (value - mean) * (value - mean)).sum::<f64>()
+        sample
+            .iter()
+            .map(|[value]| (value - mean) * (value - mean))
+            .sum::<f64>()
     };
     let degrees = (a.len() + b.len() - 2) as f64;
     let deviation = ((squares(a) + squares(b)) / degrees).sqrt();
@@ -126,11 +161,13 @@ const RESAMPLES: usize = 10_000;
 
 fn resample_means<const K: usize>(rows: &[[f64; K]], sample: u32, count: usize) -> Vec<[f64; K]> {
     // The seed is constant, so that the intervals are reproducible.
-    let mut stream = RandomStream::new(Seed(0xb007_57a9_c0f1_de9c), RandomStreamId::Nemesis(sample));
+    let mut stream =
+        RandomStream::new(Seed(0xb007_57a9_c0f1_de9c), RandomStreamId::Nemesis(sample));
     let size = rows.len() as u64;
     let row = |half: u64| &rows[(half.wrapping_mul(size) >> 32) as usize];
     let resample = |_| {
-        // Two separate sums are faster than one, because the processor can compute them in parallel.
+        // Two separate sums are faster than one, because the processor can compute them in
+        // parallel.
         let mut sums = [[0.0; K]; 2];
         for _ in 0..rows.len() / 2 {
             let word = stream.next_u64();
@@ -153,12 +190,18 @@ fn estimate_confidence_interval(estimate: f64, mut resampled: Vec<f64>, size: us
     let count = resampled.len();
     let rank = ((calculate_tail_probability(size) * (count + 1) as f64) as usize).max(1);
     let low = *resampled.select_nth_unstable_by(rank - 1, f64::total_cmp).1;
-    let high = *resampled.select_nth_unstable_by(count - rank, f64::total_cmp).1;
-    Interval { estimate, low, high }
+    let high = *resampled
+        .select_nth_unstable_by(count - rank, f64::total_cmp)
+        .1;
+    Interval {
+        estimate,
+        low,
+        high,
+    }
 }
 
-/// The bootstrap variance of a mean is too small by the factor `(n - 1) / n`. Small samples need quantiles of
-/// Student's t distribution.
+/// The bootstrap variance of a mean is too small by the factor `(n - 1) / n`. Small samples need
+/// quantiles of Student's t distribution.
 fn calculate_tail_probability(size: usize) -> f64 {
     let size = size as f64;
     let expanded = (size / (size - 1.0)).sqrt() * calculate_t_quantile(size - 1.0);
@@ -166,8 +209,8 @@ fn calculate_tail_probability(size: usize) -> f64 {
     libm::erfc(expanded / std::f64::consts::SQRT_2) / 2.0
 }
 
-/// For four or more degrees of freedom, the error of the 97.5 % quantile is below 0.001. The formula is from
-/// Abramowitz and Stegun, Handbook of Mathematical Functions, 26.7.5.
+/// For four or more degrees of freedom, the error of the 97.5 % quantile is below 0.001. The
+/// formula is from Abramowitz and Stegun, Handbook of Mathematical Functions, 26.7.5.
 fn calculate_t_quantile(degrees: f64) -> f64 {
     const Z: f64 = 1.959_963_984_540_054;
     let z2 = Z * Z;
@@ -177,7 +220,10 @@ fn calculate_t_quantile(degrees: f64) -> f64 {
         Z * (((3.0 * z2 + 19.0) * z2 + 17.0) * z2 - 15.0) / 384.0,
         Z * ((((79.0 * z2 + 776.0) * z2 + 1_482.0) * z2 - 1_920.0) * z2 - 945.0) / 92_160.0,
     ];
-    Z + terms.iter().rev().fold(0.0, |sum, term| (sum + term) / degrees)
+    Z + terms
+        .iter()
+        .rev()
+        .fold(0.0, |sum, term| (sum + term) / degrees)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -189,35 +235,68 @@ pub enum BetterDirection {
 impl BetterDirection {
     /// Returns -1 if lower values are worse, as for throughput, and 1 if higher values are worse.
     pub fn find_worse_sign(self) -> f64 {
-        if self == BetterDirection::Less { 1.0 } else { -1.0 }
+        if self == BetterDirection::Less {
+            1.0
+        } else {
+            -1.0
+        }
     }
 }
 
-/// Returns a text such as "raft ran 1.20 ± 0.05 times faster than abd". `better` is `More` for throughput.
-pub fn describe_speedup(a: &str, b: &str, contrast: &MeanDifference, better: BetterDirection) -> String {
+/// Returns a text such as "raft ran 1.20 ± 0.05 times faster than abd". `better` is `More` for
+/// throughput.
+pub fn describe_speedup(
+    a: &str,
+    b: &str,
+    contrast: &MeanDifference,
+    better: BetterDirection,
+) -> String {
     if !contrast.is_detected() {
         return format!("no difference detected between {a} and {b}");
     }
     let b_is_larger = contrast.difference.estimate > 0.0;
-    let (faster, slower) = if b_is_larger == (better == BetterDirection::Less) { (a, b) } else { (b, a) };
-    let invert = |x: Interval| Interval { estimate: 1.0 / x.estimate, low: 1.0 / x.high, high: 1.0 / x.low };
-    let negate = |x: Interval| Interval { estimate: -x.estimate, low: -x.high, high: -x.low };
+    let (faster, slower) = if b_is_larger == (better == BetterDirection::Less) {
+        (a, b)
+    } else {
+        (b, a)
+    };
+    let invert = |x: Interval| Interval {
+        estimate: 1.0 / x.estimate,
+        low: 1.0 / x.high,
+        high: 1.0 / x.low,
+    };
+    let negate = |x: Interval| Interval {
+        estimate: -x.estimate,
+        low: -x.high,
+        high: -x.low,
+    };
     if let Some(ratio) = contrast.ratio {
         let ratio = if b_is_larger { ratio } else { invert(ratio) };
         let factor = format_confidence_interval(ratio, ratio.estimate - 1.0);
         return match better {
             BetterDirection::Less => format!("{faster} ran {factor} times faster than {slower}"),
-            BetterDirection::More => format!("{faster} has {factor} times the throughput of {slower}"),
+            BetterDirection::More => {
+                format!("{faster} has {factor} times the throughput of {slower}")
+            }
         };
     }
-    let difference = if b_is_larger { contrast.difference } else { negate(contrast.difference) };
+    let difference = if b_is_larger {
+        contrast.difference
+    } else {
+        negate(contrast.difference)
+    };
     let difference = format_confidence_interval(difference, difference.estimate);
     format!("{faster} is better than {slower}, by {difference}")
 }
 
-/// A symmetric interval becomes "1.20 ± 0.05". An asymmetric interval becomes "1.20 (1.14 to 1.41)".
+/// A symmetric interval becomes "1.20 ± 0.05". An asymmetric interval becomes "1.20 (1.14 to
+/// 1.41)".
 fn format_confidence_interval(interval: Interval, relevant: f64) -> String {
-    let Interval { estimate, low, high } = interval;
+    let Interval {
+        estimate,
+        low,
+        high,
+    } = interval;
     let (below, above) = (estimate - low, high - estimate);
     let is_visible = |decimals: usize| {
         let smallest = [0.1, 0.01, 0.001, 0.000_1, 0.000_01][decimals - 1];
@@ -227,13 +306,16 @@ fn format_confidence_interval(interval: Interval, relevant: f64) -> String {
     if (above - below).abs() > 0.25 * interval.half_width() {
         return format!("{estimate:.decimals$} ({low:.decimals$} to {high:.decimals$})");
     }
-    format!("{estimate:.decimals$} ± {:.decimals$}", interval.half_width())
+    format!(
+        "{estimate:.decimals$} ± {:.decimals$}",
+        interval.half_width()
+    )
 }
 
 #[cfg(test)]
 mod tests {
-    //! The table shows how often a 95 % confidence interval contains the true difference of two means. σ is
-    //! the standard deviation of the logarithms of the values.
+    //! The table shows how often a 95 % confidence interval contains the true difference of two
+    //! means. σ is the standard deviation of the logarithms of the values.
     //!
     //! | how often 95 % intervals contain the true value | normal | lognormal, σ = 0.25 | σ = 0.5 | σ = 1 |
     //! |---|---|---|---|---|
@@ -303,9 +385,13 @@ mod tests {
         };
         let contains_truth = |_: &usize| {
             let (a, mut b) = source.draw_samples(size, shape, pairing);
-            b.iter_mut().for_each(|value| *value = *value * factor + offset);
+            b.iter_mut()
+                .for_each(|value| *value = *value * factor + offset);
             // With fewer resamples, the test is faster and has the same result.
-            MeanDifference::estimate_difference(&a, &b, pairing, 1_000).unwrap().difference.contains(truth)
+            MeanDifference::estimate_difference(&a, &b, pairing, 1_000)
+                .unwrap()
+                .difference
+                .contains(truth)
         };
         (0..tries).filter(contains_truth).count()
     }
@@ -327,18 +413,32 @@ mod tests {
 
     #[test]
     fn identical_samples_have_no_difference() {
-        let (a, _) = SampleGenerator::new(3).draw_samples(40, Distribution::Lognormal, Pairing::Unpaired);
+        let (a, _) =
+            SampleGenerator::new(3).draw_samples(40, Distribution::Lognormal, Pairing::Unpaired);
         let same = MeanDifference::from_samples(&a, &a, Pairing::Paired).unwrap();
-        let exactly = |value| Interval { estimate: value, low: value, high: value };
-        assert_eq!((same.difference, same.ratio), (exactly(0.0), Some(exactly(1.0))));
+        let exactly = |value| Interval {
+            estimate: value,
+            low: value,
+            high: value,
+        };
+        assert_eq!(
+            (same.difference, same.ratio),
+            (exactly(0.0), Some(exactly(1.0)))
+        );
         assert!(same.effect == Some(0.0) && !same.is_detected());
         assert_eq!(
             describe_speedup("raft", "raft", &same, BetterDirection::Less),
             "no difference detected between raft and raft"
         );
-        assert!(!MeanDifference::from_samples(&a, &a, Pairing::Unpaired).unwrap().is_detected());
-        // With plain sums, rounding errors could give different means to two samples of equal values.
-        let constant = MeanDifference::from_samples(&[0.1; 5], &[0.1; 7], Pairing::Unpaired).unwrap();
+        assert!(
+            !MeanDifference::from_samples(&a, &a, Pairing::Unpaired)
+                .unwrap()
+                .is_detected()
+        );
+        // With plain sums, rounding errors could give different means to two samples of equal
+        // values.
+        let constant =
+            MeanDifference::from_samples(&[0.1; 5], &[0.1; 7], Pairing::Unpaired).unwrap();
         assert_eq!((constant.difference, constant.effect), (exactly(0.0), None));
     }
 
@@ -347,7 +447,9 @@ mod tests {
         let mut source = SampleGenerator::new(4);
         let undetected = |_: &usize| {
             let (a, b) = source.draw_samples(50, Distribution::Lognormal, Pairing::Unpaired);
-            !MeanDifference::from_samples(&a, &b, Pairing::Unpaired).unwrap().is_detected()
+            !MeanDifference::from_samples(&a, &b, Pairing::Unpaired)
+                .unwrap()
+                .is_detected()
         };
         let undetected = (0..100).filter(undetected).count();
         assert!(undetected >= 91, "{undetected} of 100");
@@ -355,8 +457,14 @@ mod tests {
 
     #[test]
     fn pairing_narrows_the_interval_of_correlated_samples() {
-        let (a, b) = SampleGenerator::new(5).draw_samples(50, Distribution::Normal, Pairing::Paired);
-        let width = |pairing| MeanDifference::from_samples(&a, &b, pairing).unwrap().difference.half_width();
+        let (a, b) =
+            SampleGenerator::new(5).draw_samples(50, Distribution::Normal, Pairing::Paired);
+        let width = |pairing| {
+            MeanDifference::from_samples(&a, &b, pairing)
+                .unwrap()
+                .difference
+                .half_width()
+        };
         // A correlation of 0.64 narrows the interval by the factor `sqrt(1 - 0.64)`.
         let ratio = width(Pairing::Paired) / width(Pairing::Unpaired);
         assert!((0.45..0.75).contains(&ratio), "{ratio}");
@@ -382,13 +490,21 @@ mod tests {
     /// Student's confidence interval is exact for normal distributions.
     #[test]
     fn confidence_interval_of_mean_matches_student_t() {
-        let (sample, _) = SampleGenerator::new(6).draw_samples(30, Distribution::Normal, Pairing::Unpaired);
+        let (sample, _) =
+            SampleGenerator::new(6).draw_samples(30, Distribution::Normal, Pairing::Unpaired);
         let found = estimate_mean(&sample).unwrap();
         let mean = sample.iter().sum::<f64>() / 30.0;
-        let variance = sample.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>() / 29.0;
+        let variance = sample
+            .iter()
+            .map(|value| (value - mean) * (value - mean))
+            .sum::<f64>()
+            / 29.0;
         let student = 2.045 * (variance / 30.0).sqrt();
         assert!((found.estimate - mean).abs() < 1e-12 && found.contains(mean));
-        assert!((found.half_width() / student - 1.0).abs() < 0.06, "{found:?}, Student's ± {student}");
+        assert!(
+            (found.half_width() / student - 1.0).abs() < 0.06,
+            "{found:?}, Student's ± {student}"
+        );
     }
 
     #[test]
@@ -403,7 +519,11 @@ mod tests {
         }
         assert!(!of(&[1.0; 6], Pairing::Paired) && of(&[1.0; 6], Pairing::Unpaired));
         assert_eq!(estimate_mean(&five[..4]), None);
-        let ratio = |a: &[f64]| MeanDifference::from_samples(a, &five, Pairing::Paired).unwrap().ratio;
+        let ratio = |a: &[f64]| {
+            MeanDifference::from_samples(a, &five, Pairing::Paired)
+                .unwrap()
+                .ratio
+        };
         assert_eq!((ratio(&[0.0; 5]), ratio(&[-1.0; 5])), (None, None));
     }
 
@@ -412,17 +532,26 @@ mod tests {
         const EXPECTED: [u64; 2] = [13_837_012_036_410_813_167, 4_611_838_559_705_089_164];
         let a: Vec<f64> = (0..31).map(|i| f64::from(i * i % 17)).collect();
         let b: Vec<f64> = (0..31).map(|i| f64::from(i * i % 19) + 0.1).collect();
-        let Interval { low, high, .. } =
-            MeanDifference::from_samples(&a, &b, Pairing::Paired).unwrap().difference;
+        let Interval { low, high, .. } = MeanDifference::from_samples(&a, &b, Pairing::Paired)
+            .unwrap()
+            .difference;
         assert_eq!([low, high].map(f64::to_bits), EXPECTED, "{low} {high}");
     }
 
     fn create_confidence_interval(estimate: f64, low: f64, high: f64) -> Interval {
-        Interval { estimate, low, high }
+        Interval {
+            estimate,
+            low,
+            high,
+        }
     }
 
     fn create_mean_difference(difference: Interval, ratio: Option<Interval>) -> MeanDifference {
-        MeanDifference { difference, ratio, effect: None }
+        MeanDifference {
+            difference,
+            ratio,
+            effect: None,
+        }
     }
 
     #[test]
@@ -432,15 +561,27 @@ mod tests {
             Some(create_confidence_interval(1.2, 1.15, 1.25)),
         );
         let text = |better| describe_speedup("raft", "multi-paxos", &more, better);
-        assert_eq!(text(BetterDirection::Less), "raft ran 1.20 ± 0.05 times faster than multi-paxos");
-        assert_eq!(text(BetterDirection::More), "multi-paxos has 1.20 ± 0.05 times the throughput of raft");
+        assert_eq!(
+            text(BetterDirection::Less),
+            "raft ran 1.20 ± 0.05 times faster than multi-paxos"
+        );
+        assert_eq!(
+            text(BetterDirection::More),
+            "multi-paxos has 1.20 ± 0.05 times the throughput of raft"
+        );
         let less = create_mean_difference(
             create_confidence_interval(-5.0, -5.5, -4.5),
             Some(create_confidence_interval(0.5, 0.49, 0.51)),
         );
         let text = |better| describe_speedup("a", "b", &less, better);
-        assert_eq!(text(BetterDirection::Less), "b ran 2.00 ± 0.04 times faster than a");
-        assert_eq!(text(BetterDirection::More), "a has 2.00 ± 0.04 times the throughput of b");
+        assert_eq!(
+            text(BetterDirection::Less),
+            "b ran 2.00 ± 0.04 times faster than a"
+        );
+        assert_eq!(
+            text(BetterDirection::More),
+            "a has 2.00 ± 0.04 times the throughput of b"
+        );
     }
 
     #[test]
@@ -458,11 +599,19 @@ mod tests {
     #[test]
     fn speed_difference_is_described_with_confidence_interval() {
         let text = |difference, ratio| {
-            describe_speedup("a", "b", &create_mean_difference(difference, ratio), BetterDirection::Less)
+            describe_speedup(
+                "a",
+                "b",
+                &create_mean_difference(difference, ratio),
+                BetterDirection::Less,
+            )
         };
         let above = create_confidence_interval(1.0, 0.8, 1.2);
         assert_eq!(
-            text(above, Some(create_confidence_interval(1.004, 1.0035, 1.0045))),
+            text(
+                above,
+                Some(create_confidence_interval(1.004, 1.0035, 1.0045))
+            ),
             "a ran 1.0040 ± 0.0005 times faster than b"
         );
         assert_eq!(
@@ -503,6 +652,9 @@ mod tests {
         assert!((calculate_tail_probability(1_000_000) - 0.025).abs() < 1e-5);
         let shares = [5, 10, 30, 100].map(calculate_tail_probability);
         assert!(shares.is_sorted(), "{shares:?}");
-        assert!((calculate_tail_probability(10) - 0.008_55).abs() < 0.000_1, "{shares:?}");
+        assert!(
+            (calculate_tail_probability(10) - 0.008_55).abs() < 0.000_1,
+            "{shares:?}"
+        );
     }
 }

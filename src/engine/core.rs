@@ -9,11 +9,15 @@ use super::observer::{Happening, Observer};
 use super::queue::{EventQueue, Slab};
 use super::timers::Timers;
 use super::world::WorldConfig;
-use crate::base::{Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime};
+use crate::base::{
+    Digest, Draw, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime,
+};
 use crate::clocks::ClockConfig;
 use crate::faults::{DamagedDisks, FaultTrigger, MessageEffect};
 use crate::network::{Arrival, Delivery, Loss, Network, SentMessage};
-use crate::process::{ClientTimer, DEFAULT_PAYLOAD_SIZE, Payload, Process, RandomDraws, count_hashed_bytes};
+use crate::process::{
+    ClientTimer, DEFAULT_PAYLOAD_SIZE, Payload, Process, RandomDraws, count_hashed_bytes,
+};
 use crate::storage::DiskConfig;
 
 #[derive(Clone, Default, Debug)]
@@ -39,7 +43,8 @@ pub(super) struct EngineState<P: Process> {
     pub(super) clients: Vec<ClientState>,
     /// True if sent messages can skip the code for faults.
     pub(super) can_send_on_fast_path: bool,
-    /// True if no link is blocked or stalled. If true, messages to idle nodes are delivered on the fast path.
+    /// True if no link is blocked or stalled. If true, messages to idle nodes are delivered on the
+    /// fast path.
     pub(super) all_links_open: bool,
     pub(super) message_faults: Vec<ActiveMessageFault>,
     /// True if the observer needs each sent message. All messages then take the slow path.
@@ -74,8 +79,9 @@ pub(super) struct CriticalMomentFault {
     recent: Vec<(NodeId, SimTime)>,
 }
 
-/// A fault at a critical moment can trigger itself. For example, a campaign at each vote causes more votes.
-/// Without a minimum interval between critical moments, the number of messages would grow exponentially.
+/// A fault at a critical moment can trigger itself. For example, a campaign at each vote causes
+/// more votes. Without a minimum interval between critical moments, the number of messages would
+/// grow exponentially.
 const MIN_MOMENT_INTERVAL: SimDuration = SimDuration::from_ms(1);
 
 /// A cluster usually needs at most this time to react to a fault, for example with an election.
@@ -83,12 +89,18 @@ const CALM_AFTER: SimDuration = SimDuration::from_ms(300);
 
 impl CriticalMomentFault {
     fn new(trigger: FaultTrigger) -> Self {
-        CriticalMomentFault { trigger, count: 0, recent: Vec::new() }
+        CriticalMomentFault {
+            trigger,
+            count: 0,
+            recent: Vec::new(),
+        }
     }
 
-    /// Counts the critical moment, unless the node has already reached it during [`MIN_MOMENT_INTERVAL`].
+    /// Counts the critical moment, unless the node has already reached it during
+    /// [`MIN_MOMENT_INTERVAL`].
     fn is_repetition(&mut self, now: SimTime, node: NodeId) -> bool {
-        self.recent.retain(|(_, at)| now.since(*at) < MIN_MOMENT_INTERVAL);
+        self.recent
+            .retain(|(_, at)| now.since(*at) < MIN_MOMENT_INTERVAL);
         let is_repetition = self.recent.iter().any(|(other, _)| *other == node);
         if !is_repetition {
             self.count += 1;
@@ -117,9 +129,17 @@ impl<P: Process> EngineState<P> {
             message_faults: Vec::new(),
             reports_sends: false,
             inspects_sends: false,
-            moment_faults: world.triggers.iter().cloned().map(CriticalMomentFault::new).collect(),
+            moment_faults: world
+                .triggers
+                .iter()
+                .cloned()
+                .map(CriticalMomentFault::new)
+                .collect(),
             reports_moments: !world.triggers.is_empty(),
-            latest_moment: CriticalMomentNodes { node: NodeId(0), peer: None },
+            latest_moment: CriticalMomentNodes {
+                node: NodeId(0),
+                peer: None,
+            },
             latest_fault: SimTime::ZERO,
             latest_delayed_arrival: SimTime::ZERO,
             clock_steps_end: SimTime::ZERO,
@@ -150,7 +170,12 @@ impl<P: Process> EngineState<P> {
     }
 
     #[inline(always)]
-    pub(super) fn schedule_event_with_sequence_number(&mut self, at: SimTime, number: u64, event: Event<P>) {
+    pub(super) fn schedule_event_with_sequence_number(
+        &mut self,
+        at: SimTime,
+        number: u64,
+        event: Event<P>,
+    ) {
         let slot = self.events.insert(event);
         self.queue.push(at, number, slot);
     }
@@ -163,20 +188,33 @@ impl<P: Process> EngineState<P> {
     }
 
     #[cold]
-    pub(super) fn schedule_faults_of_critical_moment(&mut self, moment: &str, nodes: CriticalMomentNodes) {
+    pub(super) fn schedule_faults_of_critical_moment(
+        &mut self,
+        moment: &str,
+        nodes: CriticalMomentNodes,
+    ) {
         let mut triggers = std::mem::take(&mut self.moment_faults);
         self.latest_moment = nodes;
         for state in &mut triggers {
-            if state.trigger.condition.moment != moment || self.now < state.trigger.condition.since {
+            if state.trigger.condition.moment != moment || self.now < state.trigger.condition.since
+            {
                 continue;
             }
             let is_repetition = state.is_repetition(self.now, nodes.node);
             let FaultTrigger { fault, condition } = &state.trigger;
-            let mut draws = self.decisions.random_stream(RandomStreamId::Nemesis(*fault));
+            let mut draws = self
+                .decisions
+                .random_stream(RandomStreamId::Nemesis(*fault));
             let applies = !is_repetition && condition.nth.is_none_or(|nth| nth == state.count);
             if applies && draws.chance(condition.chance) {
                 let at = self.now + condition.after.sample(&mut draws);
-                self.schedule_event(at, Event::Fault(FaultEvent::AtMoment { fault: *fault, nodes }));
+                self.schedule_event(
+                    at,
+                    Event::Fault(FaultEvent::AtMoment {
+                        fault: *fault,
+                        nodes,
+                    }),
+                );
             }
         }
         self.moment_faults = triggers;
@@ -190,7 +228,8 @@ impl<P: Process> EngineState<P> {
             .map_or(self.now, |own| own.clock.calculate_clock_reading(self.now))
     }
 
-    /// Returns true if all nodes run, no link has a fault, and no fault has begun or ended recently.
+    /// Returns true if all nodes run, no link has a fault, and no fault has begun or ended
+    /// recently.
     pub(super) fn has_no_recent_faults(&self) -> bool {
         let is_running = |node: &NodeState<P>| node.is_up() && !node.is_paused(self.now);
         self.now.since(self.latest_fault) >= CALM_AFTER
@@ -210,13 +249,16 @@ impl<P: Process> EngineState<P> {
             && !self.decisions.has_random_number_overrides();
     }
 
-    /// Returns the size that the payload declares. If the payload declares no size, the engine also measures
-    /// its content.
+    /// Returns the size that the payload declares. If the payload declares no size, the engine also
+    /// measures its content.
     #[inline(always)]
     pub(super) fn measure_payload_size(&mut self, payload: &impl Payload, copies: u64) -> u32 {
         let size = payload.size();
         if size == DEFAULT_PAYLOAD_SIZE {
-            increase_counter(&mut self.undeclared_bytes, copies * count_hashed_bytes(payload));
+            increase_counter(
+                &mut self.undeclared_bytes,
+                copies * count_hashed_bytes(payload),
+            );
         }
         size
     }
@@ -233,21 +275,31 @@ impl<P: Process> EngineState<P> {
         size
     }
 
-    /// Counts a sent message and returns its arrival time, or `None` if the message needs the slow path.
+    /// Counts a sent message and returns its arrival time, or `None` if the message needs the slow
+    /// path.
     #[inline(always)]
     pub(super) fn find_message_arrival_time(&mut self, sent: SentMessage) -> Option<SimTime> {
-        let SentMessage { link, now, size, nth } = sent;
+        let SentMessage {
+            link,
+            now,
+            size,
+            nth,
+        } = sent;
         increase_counter(&mut self.counters.messages_sent, 1);
         increase_counter(&mut self.counters.bytes_sent, u64::from(size));
         if !self.can_send_on_fast_path {
             return None;
         }
-        debug_assert!(self.network.can_use_fast_path(), "each change of a link updates the fast path");
+        debug_assert!(
+            self.network.can_use_fast_path(),
+            "each change of a link updates the fast path"
+        );
         let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
         self.network.find_fast_path_arrival_time(sent, &mut draws)
     }
 
-    /// Has the same effect as sending `message` to one receiver after the other, but counts all messages at once.
+    /// Has the same effect as sending `message` to one receiver after the other, but counts all
+    /// messages at once.
     #[inline]
     pub(super) fn send_to_each_on_fast_path(
         &mut self,
@@ -259,17 +311,40 @@ impl<P: Process> EngineState<P> {
         debug_assert!(self.can_send_on_fast_path);
         let (now, count) = (self.now, receivers.len() as u64);
         let size = self.measure_message_size(message, count);
-        let first = self.nodes[from.index()].send_counter.assign_message_indices(now, count as u32);
+        let first = self.nodes[from.index()]
+            .send_counter
+            .assign_message_indices(now, count as u32);
         increase_counter(&mut self.counters.messages_sent, count);
         increase_counter(&mut self.counters.bytes_sent, count * u64::from(size));
         for (nth, &to) in (first..).zip(receivers) {
             self.check_receiver(from, to);
             let link = LinkId::new(from, to);
             let mut draws = self.decisions.create_seeded_message_rng(link, now, nth);
-            let create = || Event::Message { from, to, message: message.clone() };
-            match self.network.find_fast_path_arrival_time(SentMessage { link, now, size, nth }, &mut draws) {
+            let create = || Event::Message {
+                from,
+                to,
+                message: message.clone(),
+            };
+            match self.network.find_fast_path_arrival_time(
+                SentMessage {
+                    link,
+                    now,
+                    size,
+                    nth,
+                },
+                &mut draws,
+            ) {
                 Some(at) => self.schedule_event_with(at, create),
-                None => self.send_on_slow_path(SentMessage { link, now, size, nth }, create(), observer),
+                None => self.send_on_slow_path(
+                    SentMessage {
+                        link,
+                        now,
+                        size,
+                        nth,
+                    },
+                    create(),
+                    observer,
+                ),
             }
         }
     }
@@ -332,7 +407,9 @@ impl<P: Process> EngineState<P> {
             }
             Some(MessageEffect::Delay(by)) => {
                 self.counters.messages_delayed += 1;
-                delivery.message_arrivals_mut().for_each(|copy| copy.at += by);
+                delivery
+                    .message_arrivals_mut()
+                    .for_each(|copy| copy.at += by);
                 self.latest_delayed_arrival = self.latest_delayed_arrival.max(delivery.first.at);
             }
             Some(MessageEffect::Duplicate) => {
@@ -340,7 +417,11 @@ impl<P: Process> EngineState<P> {
                 delivery.second = delivery.second.or(Some(delivery.first));
             }
         }
-        let reported = if self.reports_sends { event.copy_message(None) } else { None };
+        let reported = if self.reports_sends {
+            event.copy_message(None)
+        } else {
+            None
+        };
         let (first, second) = self.schedule_message_arrivals(link, &delivery, event);
         if let Some(message) = reported {
             for arrival in [Some(first), second].into_iter().flatten() {
@@ -371,13 +452,23 @@ impl<P: Process> EngineState<P> {
         delivery: &Delivery,
         event: Event<P>,
     ) -> (SimTime, Option<SimTime>) {
-        let duplicate = delivery.second.and_then(|second| Some((second, event.copy_message(None)?)));
+        let duplicate = delivery
+            .second
+            .and_then(|second| Some((second, event.copy_message(None)?)));
         let first = self.schedule_message_arrival(link, delivery.first, event);
-        (first, duplicate.map(|(second, event)| self.schedule_message_arrival(link, second, event)))
+        (
+            first,
+            duplicate.map(|(second, event)| self.schedule_message_arrival(link, second, event)),
+        )
     }
 
     #[inline]
-    fn schedule_message_arrival(&mut self, link: LinkId, arrival: Arrival, event: Event<P>) -> SimTime {
+    fn schedule_message_arrival(
+        &mut self,
+        link: LinkId,
+        arrival: Arrival,
+        event: Event<P>,
+    ) -> SimTime {
         let at = self.network.enforce_fifo_order(link, arrival.at);
         match arrival.corrupted {
             None => self.schedule_event(at, event),
@@ -388,7 +479,11 @@ impl<P: Process> EngineState<P> {
                 }
                 // If a checksum detects the corruption, the receiver drops the message.
                 None => {
-                    let message = CorruptedMessage { link, kind: event.kind(), why };
+                    let message = CorruptedMessage {
+                        link,
+                        kind: event.kind(),
+                        why,
+                    };
                     self.schedule_event(at, Event::Fault(FaultEvent::Corrupted(Box::new(message))));
                 }
             },
@@ -415,11 +510,16 @@ impl<P: Process> EngineState<P> {
         let incarnation = state.incarnation;
         let mut draws = self.decisions.random_stream(RandomStreamId::Disk(node));
         let disk = &mut state.writes.get_or_init().disk;
-        let slowed = disk.start_journal_syncs(self.now, &self.disk.sync, &mut draws, |journal, takes| {
-            let slot = self.events.insert(Event::SyncEnd { node, journal, incarnation });
-            let sequence = self.queue.take_sequence_number();
-            self.queue.push(self.now + takes, sequence, slot);
-        });
+        let slowed =
+            disk.start_journal_syncs(self.now, &self.disk.sync, &mut draws, |journal, takes| {
+                let slot = self.events.insert(Event::SyncEnd {
+                    node,
+                    journal,
+                    incarnation,
+                });
+                let sequence = self.queue.take_sequence_number();
+                self.queue.push(self.now + takes, sequence, slot);
+            });
         self.counters.syncs_slowed += slowed;
     }
 }
@@ -429,13 +529,22 @@ fn report_unknown_receiver(from: NodeId, to: NodeId) -> ! {
     panic!("{from} sends a message to {to}, which is not a node");
 }
 
-/// The function has no type parameters, so the compiler generates its code once, not for each protocol.
+/// The function has no type parameters, so the compiler generates its code once, not for each
+/// protocol.
 #[inline(never)]
-fn decide_message_delivery(network: &mut Network, decisions: &RandomDraws, sent: SentMessage) -> Delivery {
+fn decide_message_delivery(
+    network: &mut Network,
+    decisions: &RandomDraws,
+    sent: SentMessage,
+) -> Delivery {
     let SentMessage { link, now, nth, .. } = sent;
     let burst_word = |nth| decisions.random_number_for_loss_burst(link, nth);
     if decisions.has_random_number_overrides() {
-        network.decide_message_delivery(sent, &decisions.create_message_rng(link, now, nth), burst_word)
+        network.decide_message_delivery(
+            sent,
+            &decisions.create_message_rng(link, now, nth),
+            burst_word,
+        )
     } else {
         let draws = decisions.create_seeded_message_rng(link, now, nth);
         network.decide_message_delivery(sent, &draws, burst_word)

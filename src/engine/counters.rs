@@ -17,19 +17,19 @@ pub struct CounterSpec {
 macro_rules! counters {
     (@is_fault fault) => { true };
     (@is_fault work) => { false };
-    ($(#[doc = $doc:literal] $name:ident $(/ $other_name:ident)? : $group:ident,)*) => {
+    ($($(#[doc = $doc:literal])+ $name:ident $(/ $other_name:ident)? : $group:ident,)*) => {
         /// Counts the events of a run.
         #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
         pub struct Counters {
             /// Number of executed events.
             pub events: u64,
-            $(#[doc = $doc] pub $name: u64,)*
+            $($(#[doc = $doc])+ pub $name: u64,)*
         }
 
         /// Describes every counter except `events`.
         pub const COUNTERS: &[CounterSpec] = &[$(CounterSpec {
             names: &[stringify!($name) $(, stringify!($other_name))?],
-            doc: $doc.trim_ascii(),
+            doc: concat!($($doc),+).trim_ascii(),
             is_fault: counters!(@is_fault $group),
         }),*];
 
@@ -94,7 +94,8 @@ counters! {
     syncs: work,
     /// A node restarted.
     restarts: fault,
-    /// A `restart` fault restarted a crashed node. Restarts at the end of a `crash` fault do not count.
+    /// A `restart` fault restarted a crashed node. Restarts at the end of a `crash` fault do not
+    /// count.
     restarts_struck / restarts_injected: fault,
     /// A node was paused.
     pauses: fault,
@@ -112,7 +113,8 @@ counters! {
     timers_skewed: fault,
     /// A fault had no target, or no effect on its target. Such a fault increases no other counter.
     misses / faults_skipped: fault,
-    /// A crash removed an unsynced write from a disk. The writes of clients are counted in `losses`.
+    /// A crash removed an unsynced write from a disk. The writes of clients are counted in
+    /// `losses`.
     writes_lost / unsynced_disk_writes_lost: fault,
     /// A crash left an incomplete record on the disk.
     writes_torn: fault,
@@ -148,26 +150,38 @@ impl Counters {
 
     /// Returns the name and the value of each counter that counts faults.
     pub fn faults(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
-        self.all().filter(|(counter, _)| counter.is_fault).map(|(counter, value)| (counter.names[0], value))
+        self.all()
+            .filter(|(counter, _)| counter.is_fault)
+            .map(|(counter, value)| (counter.names[0], value))
     }
 
     /// Returns the name and the value of each counter that does not count faults.
     pub fn list_non_fault_counters(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
-        self.all().filter(|(counter, _)| !counter.is_fault).map(|(counter, value)| (counter.names[0], value))
+        self.all()
+            .filter(|(counter, _)| !counter.is_fault)
+            .map(|(counter, value)| (counter.names[0], value))
     }
 
     /// Returns the value of the counter `name`.
     pub fn get(&self, name: &str) -> Option<u64> {
-        self.all().find(|(counter, _)| counter.names.contains(&name)).map(|(_, value)| value)
+        self.all()
+            .find(|(counter, _)| counter.names.contains(&name))
+            .map(|(_, value)| value)
     }
 
     #[inline(always)]
     pub(super) fn count_link_effects(&mut self, delivery: &Delivery) {
         increase_counter(&mut self.messages_queued, u64::from(delivery.is_queued));
-        increase_counter(&mut self.messages_reordered, u64::from(delivery.is_reordered));
+        increase_counter(
+            &mut self.messages_reordered,
+            u64::from(delivery.is_reordered),
+        );
         increase_counter(&mut self.messages_slowed, u64::from(delivery.is_slowed));
         increase_counter(&mut self.messages_degraded, u64::from(delivery.is_degraded));
-        increase_counter(&mut self.messages_duplicated, u64::from(delivery.is_duplicated));
+        increase_counter(
+            &mut self.messages_duplicated,
+            u64::from(delivery.is_duplicated),
+        );
     }
 
     pub(super) fn count_lost_message(&mut self, why: Loss) {

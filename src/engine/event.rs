@@ -9,38 +9,93 @@ use crate::process::{Payload, Process, RequestId};
 
 #[derive(Clone, Debug)]
 pub(super) enum Event<P: Process> {
-    Start { node: NodeId },
-    StartClient { client: ClientId },
-    Message { from: NodeId, to: NodeId, message: P::Message },
-    Request { client: ClientId, to: NodeId, id: RequestId, request: P::Request },
-    Response { from: NodeId, client: ClientId, id: RequestId, response: P::Response },
-    Timer { node: NodeId, index: u32 },
-    ClientTimer { client: ClientId, index: u32 },
+    Start {
+        node: NodeId,
+    },
+    StartClient {
+        client: ClientId,
+    },
+    Message {
+        from: NodeId,
+        to: NodeId,
+        message: P::Message,
+    },
+    Request {
+        client: ClientId,
+        to: NodeId,
+        id: RequestId,
+        request: P::Request,
+    },
+    Response {
+        from: NodeId,
+        client: ClientId,
+        id: RequestId,
+        response: P::Response,
+    },
+    Timer {
+        node: NodeId,
+        index: u32,
+    },
+    ClientTimer {
+        client: ClientId,
+        index: u32,
+    },
     // A crash of a node cancels the syncs of its disk.
-    SyncEnd { node: NodeId, journal: JournalId, incarnation: u64 },
-    Wake { node: NodeId, incarnation: u64 },
-    Admin { node: NodeId, command: P::Admin },
+    SyncEnd {
+        node: NodeId,
+        journal: JournalId,
+        incarnation: u64,
+    },
+    Wake {
+        node: NodeId,
+        incarnation: u64,
+    },
+    Admin {
+        node: NodeId,
+        command: P::Admin,
+    },
     Fault(FaultEvent),
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum FaultEvent {
-    Occurrence { fault: u32 },
-    AtMoment { fault: u32, nodes: CriticalMomentNodes },
-    NextStep { sequence: u32 },
+    Occurrence {
+        fault: u32,
+    },
+    AtMoment {
+        fault: u32,
+        nodes: CriticalMomentNodes,
+    },
+    NextStep {
+        sequence: u32,
+    },
     // A scheduled restart has no effect if the node has already restarted.
-    Restart { node: NodeId, incarnation: u64 },
-    Heal { partition: PartitionId },
+    Restart {
+        node: NodeId,
+        incarnation: u64,
+    },
+    Heal {
+        partition: PartitionId,
+    },
     // `last` is true for the second of the two events that end a `clog` fault.
-    EndLinkFault { link_fault: LinkFaultId, last: bool },
-    EndClockFault { node: NodeId, number: u64 },
-    ClockPoll { node: NodeId },
+    EndLinkFault {
+        link_fault: LinkFaultId,
+        last: bool,
+    },
+    EndClockFault {
+        node: NodeId,
+        number: u64,
+    },
+    ClockPoll {
+        node: NodeId,
+    },
     // The receiver detects and drops the corrupted message.
     Corrupted(Box<CorruptedMessage>),
     ClearAll,
 }
 
-/// The node that reached a critical moment, and its peer, such as the candidate that received a vote.
+/// The node that reached a critical moment, and its peer, such as the candidate that received a
+/// vote.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CriticalMomentNodes {
     pub(super) node: NodeId,
@@ -55,7 +110,12 @@ pub(super) struct CorruptedMessage {
 }
 
 #[inline(always)]
-pub(super) fn add_message_to_digest(digest: &mut Digest, at: SimTime, link: LinkId, message: &impl Hash) {
+pub(super) fn add_message_to_digest(
+    digest: &mut Digest,
+    at: SimTime,
+    link: LinkId,
+    message: &impl Hash,
+) {
     add_time_and_kind_to_digest(digest, at, 1, link.as_packed_integer());
     message.hash(digest);
 }
@@ -79,9 +139,12 @@ impl FaultEvent {
             FaultEvent::EndClockFault { node, number } => (18, u64::from(node.0) << 32 | number),
             FaultEvent::ClearAll => (19, 0),
             FaultEvent::NextStep { sequence } => (20, u64::from(*sequence)),
-            FaultEvent::AtMoment { fault, nodes } => (21, u64::from(nodes.node.0) << 32 | u64::from(*fault)),
+            FaultEvent::AtMoment { fault, nodes } => {
+                (21, u64::from(nodes.node.0) << 32 | u64::from(*fault))
+            }
         };
-        // The first hashed word has only four bits for the event kind, so a kind above 15 gets its own word.
+        // The first hashed word has only four bits for the event kind, so a kind above 15 gets its
+        // own word.
         add_time_and_kind_to_digest(digest, at, kind.min(15), code);
         if kind > 15 {
             digest.hash_u64(kind);
@@ -98,17 +161,29 @@ impl<P: Process> Event<P> {
             Event::Message { from, to, message } => {
                 add_message_to_digest(digest, at, LinkId::new(*from, *to), message);
             }
-            Event::Request { client, to, id, request } => {
+            Event::Request {
+                client,
+                to,
+                id,
+                request,
+            } => {
                 head(2, LinkId::new(*client, *to).as_packed_integer());
                 (id, request).hash(digest);
             }
-            Event::Response { from, client, id, response } => {
+            Event::Response {
+                from,
+                client,
+                id,
+                response,
+            } => {
                 head(3, LinkId::new(*from, *client).as_packed_integer());
                 (id, response).hash(digest);
             }
             Event::Timer { node, .. } => head(4, u64::from(node.0)),
             Event::ClientTimer { client, .. } => head(5, u64::from(client.0)),
-            Event::SyncEnd { node, journal, .. } => head(6, u64::from(node.0) << 32 | u64::from(journal.0)),
+            Event::SyncEnd { node, journal, .. } => {
+                head(6, u64::from(node.0) << 32 | u64::from(journal.0))
+            }
             Event::Wake { node, .. } => head(7, u64::from(node.0)),
             Event::Admin { node, command } => {
                 head(8, u64::from(node.0));
@@ -142,30 +217,75 @@ impl<P: Process> Event<P> {
 
     pub(super) fn as_happening(&self) -> Happening<'_, P> {
         match *self {
-            Event::Message { from, to, ref message } => Happening::Message { from, to, message },
-            Event::Request { client, to, id, ref request } => Happening::Request { client, to, id, request },
-            Event::Response { from, client, id, ref response } => {
-                Happening::Response { from, client, id, response }
-            }
+            Event::Message {
+                from,
+                to,
+                ref message,
+            } => Happening::Message { from, to, message },
+            Event::Request {
+                client,
+                to,
+                id,
+                ref request,
+            } => Happening::Request {
+                client,
+                to,
+                id,
+                request,
+            },
+            Event::Response {
+                from,
+                client,
+                id,
+                ref response,
+            } => Happening::Response {
+                from,
+                client,
+                id,
+                response,
+            },
             _ => unreachable!("nodes and clients send only messages, requests and responses"),
         }
     }
 
-    /// The bits of `damage` corrupt the copied message. Returns `None` if a checksum detects the damage.
+    /// The bits of `damage` corrupt the copied message. Returns `None` if a checksum detects the
+    /// damage.
     pub(super) fn copy_message(&self, damage: Option<u64>) -> Option<Self> {
         fn copy_payload<T: Payload>(payload: &T, damage: Option<u64>) -> Option<T> {
             damage.map_or_else(|| Some(payload.clone()), |word| payload.corrupt(word))
         }
         Some(match *self {
-            Event::Message { from, to, ref message } => {
-                Event::Message { from, to, message: copy_payload(message, damage)? }
-            }
-            Event::Request { client, to, id, ref request } => {
-                Event::Request { client, to, id, request: copy_payload(request, damage)? }
-            }
-            Event::Response { from, client, id, ref response } => {
-                Event::Response { from, client, id, response: copy_payload(response, damage)? }
-            }
+            Event::Message {
+                from,
+                to,
+                ref message,
+            } => Event::Message {
+                from,
+                to,
+                message: copy_payload(message, damage)?,
+            },
+            Event::Request {
+                client,
+                to,
+                id,
+                ref request,
+            } => Event::Request {
+                client,
+                to,
+                id,
+                request: copy_payload(request, damage)?,
+            },
+            Event::Response {
+                from,
+                client,
+                id,
+                ref response,
+            } => Event::Response {
+                from,
+                client,
+                id,
+                response: copy_payload(response, damage)?,
+            },
             _ => unreachable!("links duplicate and corrupt only messages, requests and responses"),
         })
     }

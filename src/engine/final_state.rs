@@ -22,7 +22,9 @@ impl<P: Process, C> World<P, C> {
         }
 
         let stopped = restarted.iter().map(|(_, process)| process).collect();
-        let returning = restarted.iter().filter(|(node, _)| self.is_restart_scheduled(*node));
+        let returning = restarted
+            .iter()
+            .filter(|(node, _)| self.is_restart_scheduled(*node));
         inspect(&FinalState {
             running,
             stopped,
@@ -42,11 +44,19 @@ impl<P: Process, C> World<P, C> {
         let state = &self.core.nodes[node.index()];
         let disk = state.writes.as_ref().map(|writes| &writes.disk);
         let is_replacement = disk.is_some_and(Disk::is_empty_replacement_disk);
-        let kind = if is_replacement { BootKind::Replacement } else { BootKind::Restart };
+        let kind = if is_replacement {
+            BootKind::Replacement
+        } else {
+            BootKind::Restart
+        };
         let records = disk.map_or(Vec::new(), Disk::read_durable_records);
 
         let boot = Boot::new(kind, state.incarnation, records);
-        let mut host = IsolatedHost { node, now: self.core.now, calls: 0 };
+        let mut host = IsolatedHost {
+            node,
+            now: self.core.now,
+            calls: 0,
+        };
         let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
         P::start(config, boot, &mut host)
     }

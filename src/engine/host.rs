@@ -6,7 +6,8 @@ use super::node::{DelayedOutput, NodeState};
 use super::observer::{Happening, Observer};
 use crate::base::keys::Moment;
 use crate::base::{
-    ClientId, Draw, JournalId, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime, Ticket,
+    ClientId, Draw, JournalId, LinkId, NodeId, Probability, RandomStreamId, SimDuration, SimTime,
+    Ticket,
 };
 use crate::history;
 use crate::network::SentMessage;
@@ -28,7 +29,10 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
     #[inline(never)]
     fn delay_output_until_sync(&mut self, effect: DelayedOutput<P>) {
         let writes = self.core.nodes[self.node.index()].writes.get_or_init();
-        let (newest, _) = writes.barrier.back().expect("an effect waits for at least one write");
+        let (newest, _) = writes
+            .barrier
+            .back()
+            .expect("an effect waits for at least one write");
         writes.delayed.push_back((*newest, effect));
     }
 
@@ -36,13 +40,23 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
     pub(super) fn send_message_immediately(&mut self, to: NodeId, message: P::Message) {
         let (core, from) = (&mut *self.core, self.node);
         core.check_receiver(from, to);
-        let nth = core.nodes[from.index()].send_counter.assign_message_index(core.now);
+        let nth = core.nodes[from.index()]
+            .send_counter
+            .assign_message_index(core.now);
         let size = core.measure_message_size(&message, 1);
-        let sent = SentMessage { link: LinkId::new(from, to), now: core.now, size, nth };
-        // Each match arm creates the event in place, because a copy of a large message is expensive.
+        let sent = SentMessage {
+            link: LinkId::new(from, to),
+            now: core.now,
+            size,
+            nth,
+        };
+        // Each match arm creates the event in place, because a copy of a large message is
+        // expensive.
         match core.find_message_arrival_time(sent) {
             Some(at) => core.schedule_event_with(at, move || Event::Message { from, to, message }),
-            None => core.send_on_slow_path(sent, Event::Message { from, to, message }, self.observer),
+            None => {
+                core.send_on_slow_path(sent, Event::Message { from, to, message }, self.observer)
+            }
         }
     }
 
@@ -50,19 +64,48 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
     pub(super) fn send_response(&mut self, client: ClientId, id: RequestId, response: P::Response) {
         let (core, from) = (&mut *self.core, self.node);
         let is_client = client.index() < core.clients.len();
-        assert!(is_client, "{from} sends a response to {client}, which is not a client");
-        let nth = core.nodes[from.index()].send_counter.assign_message_index(core.now);
+        assert!(
+            is_client,
+            "{from} sends a response to {client}, which is not a client"
+        );
+        let nth = core.nodes[from.index()]
+            .send_counter
+            .assign_message_index(core.now);
         let size = core.measure_payload_size(&response, 1);
-        let sent = SentMessage { link: LinkId::new(from, client), now: core.now, size, nth };
+        let sent = SentMessage {
+            link: LinkId::new(from, client),
+            now: core.now,
+            size,
+            nth,
+        };
         let observer = &mut *self.observer;
         match core.find_message_arrival_time(sent) {
-            Some(at) => core.schedule_event_with(at, move || Event::Response { from, client, id, response }),
-            None => core.send_on_slow_path(sent, Event::Response { from, client, id, response }, observer),
+            Some(at) => core.schedule_event_with(at, move || Event::Response {
+                from,
+                client,
+                id,
+                response,
+            }),
+            None => core.send_on_slow_path(
+                sent,
+                Event::Response {
+                    from,
+                    client,
+                    id,
+                    response,
+                },
+                observer,
+            ),
         }
     }
 
     #[inline(always)]
-    fn write_to_disk(&mut self, journal: JournalId, write: Write<P::Record>, barrier: bool) -> Ticket {
+    fn write_to_disk(
+        &mut self,
+        journal: JournalId,
+        write: Write<P::Record>,
+        barrier: bool,
+    ) -> Ticket {
         let NodeState { flags, writes, .. } = &mut self.core.nodes[self.node.index()];
         let writes = writes.get_or_init();
         let ticket = Ticket(writes.next_ticket);
@@ -76,7 +119,10 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         writes.disk.write(self.core.now, journal, write, ticket);
         flags.has_unsynced_writes = true;
         if barrier {
-            debug_assert!(writes.barrier.back().is_none_or(|(last, _)| *last < ticket), "tickets increase");
+            debug_assert!(
+                writes.barrier.back().is_none_or(|(last, _)| *last < ticket),
+                "tickets increase"
+            );
             writes.barrier.push_back((ticket, false));
             flags.has_write_barrier = true;
         }
@@ -103,8 +149,15 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     }
 
     fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
-        if self.core.can_send_on_fast_path && !(when == SendTiming::Durable && self.has_write_barrier()) {
-            return self.core.send_to_each_on_fast_path(self.node, receivers, message, self.observer);
+        if self.core.can_send_on_fast_path
+            && !(when == SendTiming::Durable && self.has_write_barrier())
+        {
+            return self.core.send_to_each_on_fast_path(
+                self.node,
+                receivers,
+                message,
+                self.observer,
+            );
         }
         for to in receivers {
             self.send_message(*to, message.clone(), when);
@@ -114,7 +167,11 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     #[inline]
     fn reply(&mut self, client: ClientId, id: RequestId, response: P::Response) {
         if self.has_write_barrier() {
-            self.delay_output_until_sync(DelayedOutput::Reply { client, id, response });
+            self.delay_output_until_sync(DelayedOutput::Reply {
+                client,
+                id,
+                response,
+            });
         } else {
             self.send_response(client, id, response);
         }
@@ -138,18 +195,28 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         let sequence = self.core.queue.take_sequence_number();
         let (index, must_push) = state.timers.get_or_init().set(timer, deadline, sequence);
         if must_push {
-            let event = Event::Timer { node: self.node, index };
-            self.core.schedule_event_with_sequence_number(deadline, sequence, event);
+            let event = Event::Timer {
+                node: self.node,
+                index,
+            };
+            self.core
+                .schedule_event_with_sequence_number(deadline, sequence, event);
         }
     }
 
     fn cancel_timer(&mut self, timer: P::Timer) {
-        self.core.nodes[self.node.index()].timers.get_or_init().cancel_timer(timer);
+        self.core.nodes[self.node.index()]
+            .timers
+            .get_or_init()
+            .cancel_timer(timer);
     }
 
     #[inline(always)]
     fn draw_random_number(&mut self) -> u64 {
-        self.core.decisions.random_stream(RandomStreamId::Node(self.node)).next_u64()
+        self.core
+            .decisions
+            .random_stream(RandomStreamId::Node(self.node))
+            .next_u64()
     }
 
     fn has_monitors(&self) -> bool {
@@ -160,8 +227,10 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
         if self.core.reports_moments {
             let (node, name) = (self.node, moment.name);
-            self.observer.on_happening(self.core.now, &Happening::Moment { node, peer, name });
-            self.core.schedule_faults_of_critical_moment(name, CriticalMomentNodes { node, peer });
+            self.observer
+                .on_happening(self.core.now, &Happening::Moment { node, peer, name });
+            self.core
+                .schedule_faults_of_critical_moment(name, CriticalMomentNodes { node, peer });
         }
     }
 
@@ -173,7 +242,8 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         if self.has_write_barrier() {
             self.delay_output_until_sync(DelayedOutput::Observation(observation));
         } else {
-            self.observer.on_observation(self.core.now, self.node, &observation);
+            self.observer
+                .on_observation(self.core.now, self.node, &observation);
         }
     }
 }
@@ -196,13 +266,37 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
     #[inline]
     fn send(&mut self, to: NodeId, id: RequestId, request: P::Request) {
         let (core, client) = (&mut *self.core, self.client);
-        assert!(to.index() < core.nodes.len(), "{client} sends a request to {to}, which is not a node");
-        let nth = core.clients[client.index()].send_counter.assign_message_index(core.now);
+        assert!(
+            to.index() < core.nodes.len(),
+            "{client} sends a request to {to}, which is not a node"
+        );
+        let nth = core.clients[client.index()]
+            .send_counter
+            .assign_message_index(core.now);
         let size = core.measure_payload_size(&request, 1);
-        let sent = SentMessage { link: LinkId::new(client, to), now: core.now, size, nth };
+        let sent = SentMessage {
+            link: LinkId::new(client, to),
+            now: core.now,
+            size,
+            nth,
+        };
         match core.find_message_arrival_time(sent) {
-            Some(at) => core.schedule_event_with(at, move || Event::Request { client, to, id, request }),
-            None => core.send_on_slow_path(sent, Event::Request { client, to, id, request }, self.observer),
+            Some(at) => core.schedule_event_with(at, move || Event::Request {
+                client,
+                to,
+                id,
+                request,
+            }),
+            None => core.send_on_slow_path(
+                sent,
+                Event::Request {
+                    client,
+                    to,
+                    id,
+                    request,
+                },
+                self.observer,
+            ),
         }
     }
 
@@ -210,23 +304,37 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
     fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
         let deadline = self.core.now + after;
         let sequence = self.core.queue.take_sequence_number();
-        let (index, must_push) = self.core.clients[self.client.index()].timers.set(timer, deadline, sequence);
+        let (index, must_push) = self.core.clients[self.client.index()]
+            .timers
+            .set(timer, deadline, sequence);
         if must_push {
-            let event = Event::ClientTimer { client: self.client, index };
-            self.core.schedule_event_with_sequence_number(deadline, sequence, event);
+            let event = Event::ClientTimer {
+                client: self.client,
+                index,
+            };
+            self.core
+                .schedule_event_with_sequence_number(deadline, sequence, event);
         }
     }
 
     fn cancel_timer(&mut self, timer: ClientTimer) {
-        self.core.clients[self.client.index()].timers.cancel_timer(timer);
+        self.core.clients[self.client.index()]
+            .timers
+            .cancel_timer(timer);
     }
 
     fn draw_random_number(&mut self) -> u64 {
-        self.core.decisions.random_stream(RandomStreamId::Client(self.client)).next_u64()
+        self.core
+            .decisions
+            .random_stream(RandomStreamId::Client(self.client))
+            .next_u64()
     }
 
     fn draw_random_workload_number(&mut self) -> u64 {
-        self.core.decisions.random_stream(RandomStreamId::Workload(self.client)).next_u64()
+        self.core
+            .decisions
+            .random_stream(RandomStreamId::Workload(self.client))
+            .next_u64()
     }
 
     #[inline]

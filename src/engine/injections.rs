@@ -19,8 +19,15 @@ impl InjectionLog {
     const MAX_MESSAGES: usize = 1 << 20;
 
     #[cold]
-    pub(super) fn add_message(&mut self, sent: SentMessage, kind: &'static str, delivery: &Delivery) {
-        let loss = delivery.loss.or(delivery.first.corrupted.map(|(_, why)| why));
+    pub(super) fn add_message(
+        &mut self,
+        sent: SentMessage,
+        kind: &'static str,
+        delivery: &Delivery,
+    ) {
+        let loss = delivery
+            .loss
+            .or(delivery.first.corrupted.map(|(_, why)| why));
         let latency = loss.map_or_else(|| Ok(delivery.first.at.since(sent.now)), Err);
         let is_duplicated = delivery.is_duplicated;
         let is_duplicated_by_degrade = delivery.second.is_some() && !is_duplicated;
@@ -37,7 +44,8 @@ impl InjectionLog {
     }
 }
 
-/// One occurrence of a fault. Each crash of a crash loop or rolling restart is an occurrence of its own.
+/// One occurrence of a fault. Each crash of a crash loop or rolling restart is an occurrence of its
+/// own.
 #[derive(Clone, Debug)]
 pub(crate) struct InjectedFault {
     pub(crate) at: SimTime,

@@ -1,18 +1,20 @@
-//! Simulates a cluster, independently of its protocol. `ARCHITECTURE.md` describes the path of a message.
+//! Simulates a cluster, independently of its protocol. `ARCHITECTURE.md` describes the path of a
+//! message.
 //!
-//! Two fast paths skip the code for faults. Sent messages take the fast path in `find_message_arrival_time` or
-//! `send_to_each_on_fast_path`. Messages between nodes are delivered in `deliver_on_fast_path`. Requests and
-//! responses are always delivered on the slow path.
+//! Two fast paths skip the code for faults. Sent messages take the fast path in
+//! `find_message_arrival_time` or `send_to_each_on_fast_path`. Messages between nodes are delivered
+//! in `deliver_on_fast_path`. Requests and responses are always delivered on the slow path.
 //!
-//! `tests/engine/message_fast_path.rs` compares the fast paths with the slow paths. Messages are sent on the
-//! slow path while links have faults, and in runs with a topology or with settings for single links.
+//! `tests/engine/message_fast_path.rs` compares the fast paths with the slow paths. Messages are
+//! sent on the slow path while links have faults, and in runs with a topology or with settings for
+//! single links.
 //!
-//! If syncs take no time and no disk has a fault, writes are durable immediately. The engine then calls
-//! `on_durable` directly after the handler.
+//! If syncs take no time and no disk has a fault, writes are durable immediately. The engine then
+//! calls `on_durable` directly after the handler.
 //!
-//! [`World`] is generic over the protocol and the client, so the compiler inlines handlers into the event
-//! loop. Nodes call the engine through [`ProcessHost`](crate::process::ProcessHost), and clients through
-//! [`ClientHost`](crate::process::ClientHost). Clients have no inbox.
+//! [`World`] is generic over the protocol and the client, so the compiler inlines handlers into the
+//! event loop. Nodes call the engine through [`ProcessHost`](crate::process::ProcessHost), and
+//! clients through [`ClientHost`](crate::process::ClientHost). Clients have no inbox.
 
 mod availability;
 mod core;

@@ -25,7 +25,8 @@ pub(super) struct NodeState<P: Process> {
 pub(super) struct NodeFlags {
     /// The node has crashed or has not started.
     pub(super) is_down: bool,
-    /// The node may be paused or busy. [`NodeInbox::paused_until`] is the time at which a pause ends.
+    /// The node may be paused or busy. [`NodeInbox::paused_until`] is the time at which a pause
+    /// ends.
     pub(super) may_be_busy: bool,
     /// Messages wait until earlier writes are durable.
     pub(super) has_write_barrier: bool,
@@ -39,7 +40,10 @@ pub(super) struct NodeFlags {
 impl<P: Process> NodeState<P> {
     pub(super) fn new() -> Self {
         NodeState {
-            flags: NodeFlags { is_down: true, ..NodeFlags::default() },
+            flags: NodeFlags {
+                is_down: true,
+                ..NodeFlags::default()
+            },
             send_counter: SentMessageCounter::default(),
             incarnation: 0,
             timers: LazyBox(None),
@@ -54,7 +58,9 @@ impl<P: Process> NodeState<P> {
     }
 
     pub(super) fn is_paused(&self, now: SimTime) -> bool {
-        self.inbox.as_ref().is_some_and(|inbox| now < inbox.paused_until)
+        self.inbox
+            .as_ref()
+            .is_some_and(|inbox| now < inbox.paused_until)
     }
 
     /// Returns false if the node has crashed since the start of `incarnation`.
@@ -64,10 +70,16 @@ impl<P: Process> NodeState<P> {
 
     /// The disk, the clock and active `slow_node` faults survive a crash.
     pub(super) fn clear_volatile_state(&mut self) {
-        self.flags = NodeFlags { is_down: true, ..NodeFlags::default() };
+        self.flags = NodeFlags {
+            is_down: true,
+            ..NodeFlags::default()
+        };
         self.timers = LazyBox(None);
         if let Some(inbox) = self.inbox.as_mut() {
-            *inbox = NodeInbox { slowdowns: std::mem::take(&mut inbox.slowdowns), ..NodeInbox::default() };
+            *inbox = NodeInbox {
+                slowdowns: std::mem::take(&mut inbox.slowdowns),
+                ..NodeInbox::default()
+            };
         }
         if let Some(writes) = self.writes.as_mut() {
             writes.barrier.clear();
@@ -90,30 +102,52 @@ pub(super) struct NodeInbox<P: Process> {
 
 #[derive(Clone, Debug)]
 pub(super) enum InboxItem<P: Process> {
-    Message { from: NodeId, message: P::Message },
-    Request { client: ClientId, id: RequestId, request: P::Request },
-    Timer { index: u32, sequence: u64 },
-    Durable { writes: u64 },
-    Admin { command: P::Admin },
+    Message {
+        from: NodeId,
+        message: P::Message,
+    },
+    Request {
+        client: ClientId,
+        id: RequestId,
+        request: P::Request,
+    },
+    Timer {
+        index: u32,
+        sequence: u64,
+    },
+    Durable {
+        writes: u64,
+    },
+    Admin {
+        command: P::Admin,
+    },
 }
 
 impl<P: Process> NodeInbox<P> {
     pub(super) fn service_time_added_by_faults(&self, now: SimTime) -> SimDuration {
         let active = self.slowdowns.iter().filter(|(.., until)| now < *until);
-        active.fold(SimDuration::ZERO, |sum, (_, service_time, _)| sum + *service_time)
+        active.fold(SimDuration::ZERO, |sum, (_, service_time, _)| {
+            sum + *service_time
+        })
     }
 }
 
 impl<P: Process> Default for NodeInbox<P> {
     fn default() -> Self {
-        NodeInbox { paused_until: SimTime::ZERO, items: VecDeque::new(), wakes_at: None, slowdowns: vec![] }
+        NodeInbox {
+            paused_until: SimTime::ZERO,
+            items: VecDeque::new(),
+            wakes_at: None,
+            slowdowns: vec![],
+        }
     }
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct DiskWrites<P: Process> {
     pub(super) disk: Disk<P::Record>,
-    /// Messages wait until all writes in `barrier` are durable. The flag `true` marks a durable write.
+    /// Messages wait until all writes in `barrier` are durable. The flag `true` marks a durable
+    /// write.
     ///
     /// Invariant: [`NodeFlags::has_write_barrier`] is true while `barrier` is not empty.
     pub(super) barrier: VecDeque<(Ticket, bool)>,
@@ -126,15 +160,28 @@ pub(super) struct DiskWrites<P: Process> {
 
 #[derive(Clone, Debug)]
 pub(super) enum DelayedOutput<P: Process> {
-    Message { to: NodeId, message: P::Message },
-    Reply { client: ClientId, id: RequestId, response: P::Response },
+    Message {
+        to: NodeId,
+        message: P::Message,
+    },
+    Reply {
+        client: ClientId,
+        id: RequestId,
+        response: P::Response,
+    },
     Observation(P::Observation),
 }
 
 impl<P: Process> Default for DiskWrites<P> {
     fn default() -> Self {
         let (barrier, delayed, completed) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
-        DiskWrites { disk: Disk::new(), barrier, delayed, completed, next_ticket: 0 }
+        DiskWrites {
+            disk: Disk::new(),
+            barrier,
+            delayed,
+            completed,
+            next_ticket: 0,
+        }
     }
 }
 
@@ -142,7 +189,11 @@ impl<P: Process> DiskWrites<P> {
     #[cold]
     pub(super) fn discard_messages_after_failed_write(&mut self, ticket: Ticket) {
         self.disk.faults.broken = None;
-        let failed = self.completed.iter().filter(|(_, result)| result.is_err()).map(|(ticket, _)| *ticket);
+        let failed = self
+            .completed
+            .iter()
+            .filter(|(_, result)| result.is_err())
+            .map(|(ticket, _)| *ticket);
         let failed: Vec<Ticket> = [ticket].into_iter().chain(failed).collect();
         for ticket in failed {
             if self.barrier.contains(&(ticket, false)) {
@@ -153,7 +204,10 @@ impl<P: Process> DiskWrites<P> {
     }
 
     pub(super) fn complete_write(&mut self, ticket: Ticket) {
-        if let Ok(position) = self.barrier.binary_search_by_key(&ticket, |(write, _)| *write) {
+        if let Ok(position) = self
+            .barrier
+            .binary_search_by_key(&ticket, |(write, _)| *write)
+        {
             self.barrier[position].1 = true;
         }
         while let Some((_, true)) = self.barrier.front() {
@@ -164,12 +218,20 @@ impl<P: Process> DiskWrites<P> {
     /// Returns the oldest waiting message if all earlier writes are durable.
     pub(super) fn pop_message_if_writes_are_durable(&mut self) -> Option<DelayedOutput<P>> {
         let (newest, _) = self.delayed.front()?;
-        let must_wait = self.barrier.front().is_some_and(|(oldest, _)| oldest <= newest);
-        if must_wait { None } else { self.delayed.pop_front().map(|(_, effect)| effect) }
+        let must_wait = self
+            .barrier
+            .front()
+            .is_some_and(|(oldest, _)| oldest <= newest);
+        if must_wait {
+            None
+        } else {
+            self.delayed.pop_front().map(|(_, effect)| effect)
+        }
     }
 }
 
-/// Messages with the same sender and send time get different indices, and thus different random numbers.
+/// Messages with the same sender and send time get different indices, and thus different random
+/// numbers.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct SentMessageCounter {
     at: SimTime,
@@ -187,7 +249,10 @@ impl SentMessageCounter {
     #[inline(always)]
     pub(super) fn assign_message_indices(&mut self, now: SimTime, count: u32) -> u32 {
         let before = if self.at == now { self.sent } else { 0 };
-        *self = SentMessageCounter { at: now, sent: before + count };
+        *self = SentMessageCounter {
+            at: now,
+            sent: before + count,
+        };
         before
     }
 }
@@ -225,8 +290,9 @@ mod tests {
     #[test]
     fn message_index_restarts_when_time_advances() {
         let mut counter = SentMessageCounter::default();
-        let sent: Vec<u32> =
-            [0, 0, 5, 5, 5, 6].map(|ns| counter.assign_message_index(SimTime::from_ns(ns))).to_vec();
+        let sent: Vec<u32> = [0, 0, 5, 5, 5, 6]
+            .map(|ns| counter.assign_message_index(SimTime::from_ns(ns)))
+            .to_vec();
         assert_eq!(sent, [0, 1, 0, 1, 2, 0]);
     }
 }

@@ -9,7 +9,8 @@ use crate::process::{ClientTimer, Process, RequestId};
 /// Receives the events of a run. An observer cannot influence the run.
 #[allow(unused_variables)]
 pub trait Observer<P: Process> {
-    /// Returns true if the engine must also compute expensive events, such as [`Happening::Connectivity`].
+    /// Returns true if the engine must also compute expensive events, such as
+    /// [`Happening::Connectivity`].
     fn traces(&self) -> bool {
         false
     }
@@ -22,13 +23,21 @@ pub trait Observer<P: Process> {
     /// Called when an event occurs.
     fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {}
 
-    /// After [`World::report_sends`](super::World::report_sends), called when a message, request or response
-    /// is sent, and again for its duplicate. If `arrival` is `None`, a [`Happening::Lost`] follows at once.
+    /// After [`World::report_sends`](super::World::report_sends), called when a message, request or
+    /// response is sent, and again for its duplicate. If `arrival` is `None`, a [`Happening::Lost`]
+    /// follows at once.
     fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {}
 
-    /// After [`World::report_sends`](super::World::report_sends), called when a `drop`, `delay` or `duplicate`
-    /// fault affects a message of the kind `kind`.
-    fn on_message_fault(&mut self, at: SimTime, link: LinkId, kind: &'static str, effect: MessageEffect) {}
+    /// After [`World::report_sends`](super::World::report_sends), called when a `drop`, `delay` or
+    /// `duplicate` fault affects a message of the kind `kind`.
+    fn on_message_fault(
+        &mut self,
+        at: SimTime,
+        link: LinkId,
+        kind: &'static str,
+        effect: MessageEffect,
+    ) {
+    }
 
     /// Called when a node reports an observation, such as a committed entry.
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {}
@@ -46,34 +55,78 @@ pub enum Happening<'a, P: Process> {
     /// `incarnation` is the number of earlier starts of the node.
     Started { node: NodeId, incarnation: u64 },
     /// A node handles a message.
-    Message { from: NodeId, to: NodeId, message: &'a P::Message },
+    Message {
+        from: NodeId,
+        to: NodeId,
+        message: &'a P::Message,
+    },
     /// A node handles a request.
-    Request { client: ClientId, to: NodeId, id: RequestId, request: &'a P::Request },
+    Request {
+        client: ClientId,
+        to: NodeId,
+        id: RequestId,
+        request: &'a P::Request,
+    },
     /// A client handles a response.
-    Response { from: NodeId, client: ClientId, id: RequestId, response: &'a P::Response },
+    Response {
+        from: NodeId,
+        client: ClientId,
+        id: RequestId,
+        response: &'a P::Response,
+    },
     /// A message, request or response is lost.
-    Lost { link: LinkId, kind: &'static str, why: Loss },
+    Lost {
+        link: LinkId,
+        kind: &'static str,
+        why: Loss,
+    },
     /// A timer of a node fires.
     Timer { node: NodeId, timer: P::Timer },
     /// A timer of a client fires.
-    ClientTimer { client: ClientId, timer: ClientTimer },
+    ClientTimer {
+        client: ClientId,
+        timer: ClientTimer,
+    },
     /// `writes` is the number of writes that became durable or failed.
     Durable { node: NodeId, writes: u64 },
-    /// A node reached a critical moment of its protocol. The engine reports moments only if the fault schedule
-    /// uses them.
-    Moment { node: NodeId, peer: Option<NodeId>, name: &'static str },
+    /// A node reached a critical moment of its protocol. The engine reports moments only if the
+    /// fault schedule uses them.
+    Moment {
+        node: NodeId,
+        peer: Option<NodeId>,
+        name: &'static str,
+    },
     /// A node handles an admin command.
     Admin { node: NodeId, command: &'a P::Admin },
     /// `targets` is empty for link faults. `lasts` is `None` if the fault has no fixed end.
-    Fault { action: &'a Action, targets: &'a [NodeId], lasts: Option<SimDuration> },
+    Fault {
+        action: &'a Action,
+        targets: &'a [NodeId],
+        lasts: Option<SimDuration>,
+    },
     /// A link fault or a clock fault ends.
-    Over { action: &'a Action, targets: &'a [NodeId] },
-    /// `writes_lost` counts the unsynced writes that the crash removed. `leads` is true if a leader crashed.
-    Crashed { node: NodeId, leads: bool, writes_lost: u64 },
+    Over {
+        action: &'a Action,
+        targets: &'a [NodeId],
+    },
+    /// `writes_lost` counts the unsynced writes that the crash removed. `leads` is true if a leader
+    /// crashed.
+    Crashed {
+        node: NodeId,
+        leads: bool,
+        writes_lost: u64,
+    },
     /// A node is paused. `leads` is true if the paused node is a leader.
-    Paused { node: NodeId, leads: bool, lasts: SimDuration },
+    Paused {
+        node: NodeId,
+        leads: bool,
+        lasts: SimDuration,
+    },
     /// A disk fault affects a node.
-    Disk { node: NodeId, trouble: DiskFaultEffect },
+    Disk {
+        node: NodeId,
+        trouble: DiskFaultEffect,
+    },
     /// The nodes in `core` recover from all faults.
     Settled { core: &'a [NodeId] },
     /// A partition began or healed. The largest group of connected nodes comes first.

@@ -7,12 +7,14 @@
 //!            bottom_end                                        top_start
 //! ```
 //! 1. The queue pops events from `bottom`.
-//! 2. If `bottom` is empty, the queue moves the events of the next buckets to `bottom` and sorts them.
+//! 2. If `bottom` is empty, the queue moves the events of the next buckets to `bottom` and sorts
+//!    them.
 //! 3. If a bucket is too large to sort, its events move to a new rung with narrower buckets.
-//! 4. If all buckets are empty, the queue distributes the unsorted events in `top` over new buckets.
+//! 4. If all buckets are empty, the queue distributes the unsorted events in `top` over new
+//!    buckets.
 //!
-//! An entry is one `u128`: time (64 bits), sequence number (40 bits) and slot in the [`Slab`] (24 bits). The
-//! sequence number determines the order of events at the same time.
+//! An entry is one `u128`: time (64 bits), sequence number (40 bits) and slot in the [`Slab`] (24
+//! bits). The sequence number determines the order of events at the same time.
 
 use crate::base::{SimTime, prefetch_memory};
 
@@ -20,11 +22,13 @@ const SLOT_BITS: u32 = 24;
 const SEQUENCE_BITS: u32 = 40;
 /// Limits for the number of entries that the queue tries to move to `bottom` at once.
 const BATCH: [usize; 2] = [16, 128];
-/// The queue splits buckets with more than `MAX_SORTED` events, unless all events have the same time.
+/// The queue splits buckets with more than `MAX_SORTED` events, unless all events have the same
+/// time.
 const MAX_SORTED: usize = 32;
 
 /// Invariants of the event queue:
-/// * `bottom[head..]` contains the earliest events, sorted by time. Each event is due before `bottom_end`.
+/// * `bottom[head..]` contains the earliest events, sorted by time. Each event is due before
+///   `bottom_end`.
 /// * The buckets in `rungs` contain the entries that are due between `bottom_end` and `top_start`.
 /// * `top` contains the entries that are due at `top_start` or later.
 #[derive(Clone, Default, Debug)]
@@ -55,7 +59,11 @@ impl EventQueue {
     pub(crate) const MAX_LEN: usize = 1 << SLOT_BITS;
 
     pub(super) fn new() -> Self {
-        EventQueue { bottom_end: u64::MAX, top_start: u64::MAX, ..EventQueue::default() }
+        EventQueue {
+            bottom_end: u64::MAX,
+            top_start: u64::MAX,
+            ..EventQueue::default()
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -65,7 +73,10 @@ impl EventQueue {
     #[inline(always)]
     pub(super) fn take_sequence_number(&mut self) -> u64 {
         let sequence = self.next_sequence;
-        assert!(sequence < 1 << SEQUENCE_BITS, "more than 2^40 events in one run");
+        assert!(
+            sequence < 1 << SEQUENCE_BITS,
+            "more than 2^40 events in one run"
+        );
         self.next_sequence = sequence.wrapping_add(1);
         sequence
     }
@@ -74,7 +85,8 @@ impl EventQueue {
     #[inline(always)]
     pub(super) fn push(&mut self, time: SimTime, sequence: u64, slot: u32) {
         debug_assert!(slot < 1 << SLOT_BITS && sequence < 1 << SEQUENCE_BITS);
-        // No event can have the time `u64::MAX`, because `bottom_end` of an empty queue has this value.
+        // No event can have the time `u64::MAX`, because `bottom_end` of an empty queue has this
+        // value.
         let time = time.as_ns().min(u64::MAX - 1);
         let low = sequence << SLOT_BITS | u64::from(slot);
         let entry = u128::from(time) << 64 | u128::from(low);
@@ -84,8 +96,13 @@ impl EventQueue {
         } else if time >= self.top_start {
             self.top.push(entry);
         } else {
-            let rung = self.rungs[..self.depth].iter_mut().rev().find(|rung| time < rung.end);
-            let Some(rung) = rung else { unreachable!("the outermost rung ends where top begins") };
+            let rung = self.rungs[..self.depth]
+                .iter_mut()
+                .rev()
+                .find(|rung| time < rung.end);
+            let Some(rung) = rung else {
+                unreachable!("the outermost rung ends where top begins")
+            };
             rung.insert(entry, &mut self.previous);
         }
     }
@@ -95,7 +112,9 @@ impl EventQueue {
         if self.head == self.bottom.len() {
             self.refill_sorted_entries();
         }
-        self.bottom.get(self.head).map(|entry| SimTime::from_ns(due_time(*entry)))
+        self.bottom
+            .get(self.head)
+            .map(|entry| SimTime::from_ns(due_time(*entry)))
     }
 
     #[inline(always)]
@@ -113,24 +132,36 @@ impl EventQueue {
         if time > end.as_ns() {
             return None;
         }
-        debug_assert!(time < self.bottom_end, "an entry in `bottom` is due after `bottom_end`");
+        debug_assert!(
+            time < self.bottom_end,
+            "an entry in `bottom` is due after `bottom_end`"
+        );
         self.head = self.head.wrapping_add(1);
         self.len = self.len.wrapping_sub(1);
         let (sequence, slot) = (entry as u64 >> SLOT_BITS, event_index_in_slab(entry));
-        Some(Entry { time: SimTime::from_ns(time), sequence, slot })
+        Some(Entry {
+            time: SimTime::from_ns(time),
+            sequence,
+            slot,
+        })
     }
 
     /// Removes and returns all entries in order. The next sequence number does not change.
     pub(super) fn remove_all_entries(&mut self) -> Vec<Entry> {
         let entries = std::iter::from_fn(|| self.pop()).collect();
-        *self = EventQueue { next_sequence: self.next_sequence, ..EventQueue::new() };
+        *self = EventQueue {
+            next_sequence: self.next_sequence,
+            ..EventQueue::new()
+        };
         entries
     }
 
     /// `distance` is the number of earlier entries in the queue.
     #[inline(always)]
     pub(super) fn peek_event_slot(&self, distance: usize) -> Option<u32> {
-        self.bottom.get(self.head.wrapping_add(distance)).map(|entry| event_index_in_slab(*entry))
+        self.bottom
+            .get(self.head.wrapping_add(distance))
+            .map(|entry| event_index_in_slab(*entry))
     }
 
     /// Inserts the entry in order, and moves as few other entries as possible.
@@ -204,7 +235,8 @@ impl EventQueue {
                     return self.bottom_end = end;
                 }
                 EventBatch::Crowded { min, max } => {
-                    // The queue reads a split bucket again later, because the bucket can receive new events.
+                    // The queue reads a split bucket again later, because the bucket can receive
+                    // new events.
                     let crowd = std::mem::take(&mut self.bottom);
                     self.distribute_entries_into_new_rung(&crowd, min, max);
                     self.bottom = crowd;
@@ -251,7 +283,8 @@ impl EventQueue {
 /// Marks the end of the list of entries in a bucket.
 const NONE: u128 = u128::MAX;
 
-/// Divides time into buckets. Bucket `i` starts at `start + i·2^shift`. Most buckets have at most one entry.
+/// Divides time into buckets. Bucket `i` starts at `start + i·2^shift`. Most buckets have at most
+/// one entry.
 #[derive(Clone, Default, Debug)]
 struct LadderRung {
     /// Each bit shows whether a bucket has entries.
@@ -275,7 +308,8 @@ enum EventBatch {
 
 impl LadderRung {
     fn reset_buckets(&mut self, min: u64, max: u64, count: usize) {
-        // With many entries, sorting larger buckets is faster than accessing more buckets in memory.
+        // With many entries, sorting larger buckets is faster than accessing more buckets in
+        // memory.
         let density = if count < 1 << 14 { 8 } else { 2 };
         let buckets = (density * count).next_power_of_two().max(64);
         let span_bits = u64::BITS - (max - min).leading_zeros();
@@ -289,7 +323,10 @@ impl LadderRung {
 
     #[inline(always)]
     fn insert(&mut self, entry: u128, previous: &mut Vec<u128>) {
-        debug_assert!((self.start..self.end).contains(&due_time(entry)), "the entry belongs to another rung");
+        debug_assert!(
+            (self.start..self.end).contains(&due_time(entry)),
+            "the entry belongs to another rung"
+        );
         let bucket = (due_time(entry).wrapping_sub(self.start) >> self.shift) as usize;
         let (occupied, bit) = (&mut self.occupied[bucket / 64], 1 << (bucket % 64));
         let latest = &mut self.latest[bucket];
@@ -306,7 +343,12 @@ impl LadderRung {
     }
 
     /// Moves buckets to `bottom` until `bottom` has at least `count` entries.
-    fn take_next_buckets(&mut self, count: usize, bottom: &mut Vec<u128>, previous: &[u128]) -> EventBatch {
+    fn take_next_buckets(
+        &mut self,
+        count: usize,
+        bottom: &mut Vec<u128>,
+        previous: &[u128],
+    ) -> EventBatch {
         let mut last = None;
         let mut word = self.current / 64;
         while let Some(occupied) = self.occupied.get_mut(word) {
@@ -342,7 +384,9 @@ impl LadderRung {
                 break;
             }
         }
-        let Some(last) = last else { return EventBatch::Empty };
+        let Some(last) = last else {
+            return EventBatch::Empty;
+        };
         self.current = last + 1;
         let end = u128::from(self.start) + ((self.current as u128) << self.shift);
         EventBatch::Until(end.min(u128::from(self.end)) as u64)
@@ -356,7 +400,9 @@ fn grow_linked_list(previous: &mut Vec<u128>, slot: usize) {
 
 fn min_and_max_event_time(entries: &[u128]) -> (u64, u64) {
     let times = entries.iter().map(|entry| due_time(*entry));
-    times.fold((u64::MAX, u64::MIN), |(min, max), time| (min.min(time), max.max(time)))
+    times.fold((u64::MAX, u64::MIN), |(min, max), time| {
+        (min.min(time), max.max(time))
+    })
 }
 
 /// Insertion sort is faster for up to eight entries.
@@ -372,7 +418,9 @@ fn sort_bucket(entries: &mut [u128]) {
 
 #[inline]
 fn move_last_entry_to_sorted_position(entries: &mut [u128]) {
-    let Some((&entry, _)) = entries.split_last() else { return };
+    let Some((&entry, _)) = entries.split_last() else {
+        return;
+    };
     let mut hole = entries.len() - 1;
     while hole > 0 && entries[hole - 1] > entry {
         entries[hole] = entries[hole - 1];
@@ -398,7 +446,10 @@ pub(super) struct Slab<T> {
 
 impl<T> Slab<T> {
     pub(super) fn new() -> Self {
-        Slab { values: Vec::new(), free: Vec::new() }
+        Slab {
+            values: Vec::new(),
+            free: Vec::new(),
+        }
     }
 
     #[inline(always)]
@@ -406,7 +457,8 @@ impl<T> Slab<T> {
         self.insert_with(|| value)
     }
 
-    /// Creates the value in its slot. `insert` first copies its argument to the stack, because `add_slot` may panic.
+    /// Creates the value in its slot. `insert` first copies its argument to the stack, because
+    /// `add_slot` may panic.
     #[inline(always)]
     pub(super) fn insert_with(&mut self, create: impl FnOnce() -> T) -> u32 {
         let slot = self.free.pop().unwrap_or_else(|| self.add_slot());
@@ -419,7 +471,10 @@ impl<T> Slab<T> {
     #[cold]
     #[inline(never)]
     fn add_slot(&mut self) -> u32 {
-        assert!(self.values.len() < EventQueue::MAX_LEN, "more than 2^24 events pending at once");
+        assert!(
+            self.values.len() < EventQueue::MAX_LEN,
+            "more than 2^24 events pending at once"
+        );
         self.values.push(None);
         self.values.len() as u32 - 1
     }
@@ -445,8 +500,8 @@ impl<T> Slab<T> {
         self.take_expected(slot, |_| true)
     }
 
-    /// Panics unless `is_expected` accepts the value. If it tests for a variant of an enum, the compiler copies
-    /// only the fields of that variant.
+    /// Panics unless `is_expected` accepts the value. If it tests for a variant of an enum, the
+    /// compiler copies only the fields of that variant.
     #[inline(always)]
     pub(super) fn take_expected(&mut self, slot: u32, is_expected: impl FnOnce(&T) -> bool) -> T {
         self.free.push(slot);
@@ -472,7 +527,9 @@ mod tests {
         for (slot, (action, delay)) in steps.into_iter().enumerate() {
             if action % 3 == 0 {
                 let expected = (!list.is_empty()).then(|| list.remove(0));
-                let got = queue.pop().map(|entry| (entry.time, entry.sequence, entry.slot));
+                let got = queue
+                    .pop()
+                    .map(|entry| (entry.time, entry.sequence, entry.slot));
                 if got != expected {
                     return false;
                 }
@@ -523,7 +580,14 @@ mod tests {
                 queue.push(time, sequence, slot);
                 heap.push(Reverse((time, sequence, slot)));
             } else if let Some(Reverse((time, sequence, slot))) = heap.pop() {
-                if queue.next_time() != Some(time) || queue.pop() != Some(Entry { time, sequence, slot }) {
+                if queue.next_time() != Some(time)
+                    || queue.pop()
+                        != Some(Entry {
+                            time,
+                            sequence,
+                            slot,
+                        })
+                {
                     return false;
                 }
                 now = time.as_ns();
@@ -551,11 +615,18 @@ mod tests {
         for i in 0..COUNT {
             let entry = queue.pop().unwrap();
             let sequence = queue.take_sequence_number();
-            queue.push(SimTime::ZERO + SimDuration::from_ms(COUNT - i), sequence, entry.slot);
+            queue.push(
+                SimTime::ZERO + SimDuration::from_ms(COUNT - i),
+                sequence,
+                entry.slot,
+            );
             assert!(queue.depth <= 4, "{} rungs after {i} pushes", queue.depth);
         }
         for i in 1..=COUNT {
-            assert_eq!(queue.pop().map(|entry| entry.time), Some(SimTime::ZERO + SimDuration::from_ms(i)));
+            assert_eq!(
+                queue.pop().map(|entry| entry.time),
+                Some(SimTime::ZERO + SimDuration::from_ms(i))
+            );
         }
         assert_eq!(queue.pop(), None);
     }

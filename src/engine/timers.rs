@@ -3,7 +3,8 @@
 //! Each timer has at most one valid entry in the event queue. When the deadline of a timer changes:
 //!
 //! * If the new deadline is later, the engine pushes a new entry when it pops the old entry.
-//! * If the new deadline is earlier, the engine pushes a new entry at once, and ignores the old entry.
+//! * If the new deadline is earlier, the engine pushes a new entry at once, and ignores the old
+//!   entry.
 
 use std::hash::Hash;
 
@@ -59,7 +60,10 @@ const NOT_QUEUED: u64 = u64::MAX;
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
-        Timers { slots: Vec::new(), lookup: None }
+        Timers {
+            slots: Vec::new(),
+            lookup: None,
+        }
     }
 }
 
@@ -67,7 +71,9 @@ impl<T: Copy + Eq + Hash> Timers<T> {
     /// Returns the slot of the timer, and true if the timer needs a new queue entry.
     #[inline(always)]
     pub(super) fn set(&mut self, timer: T, deadline: SimTime, sequence: u64) -> (u32, bool) {
-        let index = self.find_timer_slot(timer).unwrap_or_else(|| self.allocate_timer_slot(timer));
+        let index = self
+            .find_timer_slot(timer)
+            .unwrap_or_else(|| self.allocate_timer_slot(timer));
         (index, self.change_timer_deadline(index, deadline, sequence))
     }
 
@@ -85,7 +91,9 @@ impl<T: Copy + Eq + Hash> Timers<T> {
 
     fn list_armed_timers(&self) -> impl Iterator<Item = (u32, SimTime)> + '_ {
         let slots = (0..).zip(&self.slots);
-        slots.filter(|(_, slot)| slot.state == TimerState::Armed).map(|(index, slot)| (index, slot.deadline))
+        slots
+            .filter(|(_, slot)| slot.state == TimerState::Armed)
+            .map(|(index, slot)| (index, slot.deadline))
     }
 
     pub(super) fn cancel_timer(&mut self, timer: T) {
@@ -97,7 +105,9 @@ impl<T: Copy + Eq + Hash> Timers<T> {
 
     #[inline]
     pub(super) fn pop(&mut self, index: u32, sequence: u64) -> PoppedTimer {
-        let Some(slot) = self.slots.get_mut(index as usize) else { return PoppedTimer::Obsolete };
+        let Some(slot) = self.slots.get_mut(index as usize) else {
+            return PoppedTimer::Obsolete;
+        };
         match slot.state {
             _ if slot.entry_sequence != sequence => PoppedTimer::Obsolete,
             TimerState::Armed if slot.sequence == sequence => {
@@ -105,9 +115,15 @@ impl<T: Copy + Eq + Hash> Timers<T> {
                 PoppedTimer::Due
             }
             TimerState::Armed => {
-                debug_assert!(slot.deadline >= slot.entry_time, "an earlier deadline has its own entry");
+                debug_assert!(
+                    slot.deadline >= slot.entry_time,
+                    "an earlier deadline has its own entry"
+                );
                 (slot.entry_time, slot.entry_sequence) = (slot.deadline, slot.sequence);
-                PoppedTimer::Postponed { deadline: slot.deadline, sequence: slot.sequence }
+                PoppedTimer::Postponed {
+                    deadline: slot.deadline,
+                    sequence: slot.sequence,
+                }
             }
             TimerState::Idle | TimerState::Due => {
                 slot.entry_sequence = NOT_QUEUED;
@@ -117,10 +133,12 @@ impl<T: Copy + Eq + Hash> Timers<T> {
         }
     }
 
-    /// Returns `None` if the process changed or cancelled the timer while the timer event was in the inbox.
+    /// Returns `None` if the process changed or cancelled the timer while the timer event was in
+    /// the inbox.
     #[inline]
     pub(super) fn take_due_timer(&mut self, index: u32, sequence: u64) -> Option<T> {
-        let is_due = |slot: &&mut TimerSlot<T>| slot.state == TimerState::Due && slot.sequence == sequence;
+        let is_due =
+            |slot: &&mut TimerSlot<T>| slot.state == TimerState::Due && slot.sequence == sequence;
         let slot = self.slots.get_mut(index as usize).filter(is_due)?;
         slot.state = TimerState::Idle;
         let timer = slot.timer;
@@ -133,8 +151,12 @@ impl<T: Copy + Eq + Hash> Timers<T> {
         match &self.lookup {
             Some(lookup) => lookup.index.get(&timer).copied(),
             None => {
-                let is_used = |slot: &TimerSlot<T>| slot.timer == timer && slot.is_timer_slot_used();
-                self.slots.iter().position(is_used).map(|index| index as u32)
+                let is_used =
+                    |slot: &TimerSlot<T>| slot.timer == timer && slot.is_timer_slot_used();
+                self.slots
+                    .iter()
+                    .position(is_used)
+                    .map(|index| index as u32)
             }
         }
     }
@@ -142,7 +164,11 @@ impl<T: Copy + Eq + Hash> Timers<T> {
     fn allocate_timer_slot(&mut self, timer: T) -> u32 {
         let free = match &mut self.lookup {
             Some(lookup) => lookup.free.pop(),
-            None => self.slots.iter().position(|slot| !slot.is_timer_slot_used()).map(|index| index as u32),
+            None => self
+                .slots
+                .iter()
+                .position(|slot| !slot.is_timer_slot_used())
+                .map(|index| index as u32),
         };
         let index = free.unwrap_or(self.slots.len() as u32);
         if let Some(slot) = self.slots.get_mut(index as usize) {
@@ -153,9 +179,19 @@ impl<T: Copy + Eq + Hash> Timers<T> {
             }
             let (deadline, entry_time, state) = (SimTime::ZERO, SimTime::ZERO, TimerState::Idle);
             let (sequence, entry_sequence) = (NOT_QUEUED, NOT_QUEUED);
-            self.slots.push(TimerSlot { deadline, sequence, entry_time, entry_sequence, timer, state });
+            self.slots.push(TimerSlot {
+                deadline,
+                sequence,
+                entry_time,
+                entry_sequence,
+                timer,
+                state,
+            });
             if self.slots.len() == MAX_SCANNED + 1 {
-                let mut lookup = TimerSlotMap { index: HashTable::new(), free: Vec::new() };
+                let mut lookup = TimerSlotMap {
+                    index: HashTable::new(),
+                    free: Vec::new(),
+                };
                 for (index, slot) in (0..).zip(&self.slots) {
                     lookup.index.insert(slot.timer, index);
                 }
@@ -200,7 +236,8 @@ pub(super) struct NodeClock {
 
 impl NodeClock {
     fn store_timer_deadline_on_node_clock(&mut self, index: u32, reading: SimTime) {
-        self.readings.resize(self.readings.len().max(index as usize + 1), SimTime::ZERO);
+        self.readings
+            .resize(self.readings.len().max(index as usize + 1), SimTime::ZERO);
         self.readings[index as usize] = reading;
     }
 }
@@ -213,7 +250,10 @@ impl<P: Process> EngineState<P> {
         for node in (0..self.nodes.len() as u32).map(NodeId) {
             let mut draws = self.decisions.random_stream(RandomStreamId::Clock(node));
             let clock = self.clock.create_clock_with_random_error(&mut draws);
-            let first_poll = self.clock.poll.map(|poll| SimDuration::from_ns(draws.below(poll.as_ns())));
+            let first_poll = self
+                .clock
+                .poll
+                .map(|poll| SimDuration::from_ns(draws.below(poll.as_ns())));
             self.schedule_fault_event(first_poll, FaultEvent::ClockPoll { node });
             self.nodes[node.index()].clock.get_or_init().clock = clock;
         }
@@ -221,7 +261,12 @@ impl<P: Process> EngineState<P> {
 
     #[cold]
     #[inline(never)]
-    pub(super) fn set_timer_on_node_clock(&mut self, node: NodeId, timer: P::Timer, after: SimDuration) {
+    pub(super) fn set_timer_on_node_clock(
+        &mut self,
+        node: NodeId,
+        timer: P::Timer,
+        after: SimDuration,
+    ) {
         let sequence = self.queue.take_sequence_number();
         let state = &mut self.nodes[node.index()];
         let (own, timers) = (state.clock.get_or_init(), state.timers.get_or_init());
@@ -232,32 +277,54 @@ impl<P: Process> EngineState<P> {
         let (index, must_push) = timers.set(timer, deadline, sequence);
         own.store_timer_deadline_on_node_clock(index, reading);
         if must_push {
-            self.schedule_event_with_sequence_number(deadline, sequence, Event::Timer { node, index });
+            self.schedule_event_with_sequence_number(
+                deadline,
+                sequence,
+                Event::Timer { node, index },
+            );
         }
     }
 
-    /// Changes the clock and the timer deadlines of a node. Returns true if the node has a pending timer.
-    pub(super) fn change_clock(&mut self, node: NodeId, f: impl FnOnce(&mut Clock, SimTime)) -> bool {
+    /// Changes the clock and the timer deadlines of a node. Returns true if the node has a pending
+    /// timer.
+    pub(super) fn change_clock(
+        &mut self,
+        node: NodeId,
+        f: impl FnOnce(&mut Clock, SimTime),
+    ) -> bool {
         let now = self.now;
         let state = &mut self.nodes[node.index()];
         let timers = state.timers.get_or_init();
         if state.clock.as_ref().is_none() {
             let (own, armed) = (state.clock.get_or_init(), timers.list_armed_timers());
-            armed.for_each(|(index, deadline)| own.store_timer_deadline_on_node_clock(index, deadline));
+            armed.for_each(|(index, deadline)| {
+                own.store_timer_deadline_on_node_clock(index, deadline)
+            });
         }
         f(&mut state.clock.get_or_init().clock, now);
         let armed: Vec<(u32, SimTime)> = timers.list_armed_timers().collect();
         for &(index, before) in &armed {
             let state = &mut self.nodes[node.index()];
             let own = state.clock.get_or_init();
-            let deadline = own.clock.find_time_of_clock_reading(own.readings[index as usize]).max(now);
+            let deadline = own
+                .clock
+                .find_time_of_clock_reading(own.readings[index as usize])
+                .max(now);
             if deadline == before {
                 continue;
             }
             self.counters.timers_skewed += 1;
             let sequence = self.queue.take_sequence_number();
-            if state.timers.get_or_init().change_timer_deadline(index, deadline, sequence) {
-                self.schedule_event_with_sequence_number(deadline, sequence, Event::Timer { node, index });
+            if state
+                .timers
+                .get_or_init()
+                .change_timer_deadline(index, deadline, sequence)
+            {
+                self.schedule_event_with_sequence_number(
+                    deadline,
+                    sequence,
+                    Event::Timer { node, index },
+                );
             }
         }
         !armed.is_empty()
@@ -268,7 +335,9 @@ impl<P: Process> EngineState<P> {
         let mut draws = self.decisions.random_stream(RandomStreamId::Clock(node));
         let error = self.clock.draw_clock_measurement_error(&mut draws);
         let before = self.read_node_clock(node);
-        self.change_clock(node, |clock, now| clock.start_ntp_correction(now, poll, error));
+        self.change_clock(node, |clock, now| {
+            clock.start_ntp_correction(now, poll, error)
+        });
 
         // A step back delays pending timers by its size.
         let after = self.read_node_clock(node);
@@ -294,7 +363,10 @@ mod tests {
 
     impl QueuedTimers {
         fn set(&mut self, timer: u8, deadline: u64) {
-            let (deadline, sequence) = (SimTime::from_ns(deadline), self.queue.take_sequence_number());
+            let (deadline, sequence) = (
+                SimTime::from_ns(deadline),
+                self.queue.take_sequence_number(),
+            );
             let (index, must_push) = self.timers.set(timer, deadline, sequence);
             if must_push {
                 self.queue.push(deadline, sequence, index);
@@ -319,7 +391,10 @@ mod tests {
     }
 
     fn timers_fire_in_deadline_order(steps: Vec<(u8, u8, u8)>) -> bool {
-        let mut timers = QueuedTimers { timers: Timers::default(), queue: EventQueue::new() };
+        let mut timers = QueuedTimers {
+            timers: Timers::default(),
+            queue: EventQueue::new(),
+        };
         let mut map: BTreeMap<u8, (u64, usize)> = BTreeMap::new();
         let mut now = 0;
         for (order, (action, timer, delay)) in steps.into_iter().enumerate() {
@@ -360,7 +435,10 @@ mod tests {
 
     #[test]
     fn later_deadline_adds_no_queue_entry() {
-        let mut timers = QueuedTimers { timers: Timers::default(), queue: EventQueue::new() };
+        let mut timers = QueuedTimers {
+            timers: Timers::default(),
+            queue: EventQueue::new(),
+        };
         for deadline in 0..1_000 {
             timers.set(7, 100 + deadline);
         }

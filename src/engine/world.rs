@@ -15,8 +15,8 @@ use super::queue::Entry;
 use super::timers::PoppedTimer;
 use crate::base::keys::Moment;
 use crate::base::{
-    ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId, Seed, SimDuration,
-    SimTime, prefetch_memory,
+    ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId, Seed,
+    SimDuration, SimTime, prefetch_memory,
 };
 use crate::clocks::ClockConfig;
 use crate::faults::{Action, Fault, FaultTrigger, Healing};
@@ -24,7 +24,8 @@ use crate::network::{Loss, NetworkConfig};
 use crate::process::{Boot, BootKind, Client, NoClient, Process, RandomDrawId};
 use crate::storage::{DiskConfig, SyncResult};
 
-/// Configures a [`World`]. Override fields of [`WorldConfig::new`], because later versions may add fields.
+/// Configures a [`World`]. Override fields of [`WorldConfig::new`], because later versions may add
+/// fields.
 #[derive(Clone, Debug)]
 #[expect(missing_docs, reason = "the names of the fields say enough")]
 pub struct WorldConfig<P: Process> {
@@ -73,7 +74,8 @@ const MIN_PENDING_FOR_PREFETCH: usize = 2_048;
 const PREFETCH_NODE_AHEAD: usize = 4;
 const PREFETCH_EVENT_AHEAD: usize = 12;
 
-/// The nodes in `nodes` use `config` if they start at the time `since` or later. An empty list selects all nodes.
+/// The nodes in `nodes` use `config` if they start at the time `since` or later. An empty list
+/// selects all nodes.
 #[derive(Debug)]
 pub(crate) struct NodeConfig<C> {
     pub(crate) nodes: Vec<NodeId>,
@@ -88,8 +90,9 @@ pub(super) fn select_config<'a, C>(
     node: NodeId,
     now: SimTime,
 ) -> &'a C {
-    let applies =
-        |own: &&NodeConfig<C>| own.since <= now && (own.nodes.is_empty() || own.nodes.contains(&node));
+    let applies = |own: &&NodeConfig<C>| {
+        own.since <= now && (own.nodes.is_empty() || own.nodes.contains(&node))
+    };
     all.iter().rfind(applies).map_or(default, |own| &own.config)
 }
 
@@ -123,7 +126,8 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// Creates a world at time zero, before any node starts.
     ///
     /// # Panics
-    /// The function panics if `world` names an unknown node or fault, or if a latency has an invalid range.
+    /// The function panics if `world` names an unknown node or fault, or if a latency has an
+    /// invalid range.
     pub fn new(world: WorldConfig<P>, protocol: P::Config, clients: Vec<C>) -> Self {
         check_world_config(&world);
         let mut core = EngineState::new(&world, clients.len());
@@ -189,12 +193,24 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// The function panics if the time has passed, or if an earlier event is pending.
     #[track_caller]
     pub fn fork<O: Observer<P>>(&mut self, fork: Fork, observer: &mut O) {
-        let is_next = self.core.now <= fork.at && self.next_due_time().is_none_or(|next| next >= fork.at);
-        assert!(is_next, "run the world until just before the fork at {}", fork.at);
+        let is_next =
+            self.core.now <= fork.at && self.next_due_time().is_none_or(|next| next >= fork.at);
+        assert!(
+            is_next,
+            "run the world until just before the fork at {}",
+            fork.at
+        );
         self.core.now = fork.at;
         self.core.decisions.change_seed(fork.seed);
         let (nodes, name) = (self.core.latest_moment, Moment::FORK.name);
-        observer.on_happening(fork.at, &Happening::Moment { node: nodes.node, peer: nodes.peer, name });
+        observer.on_happening(
+            fork.at,
+            &Happening::Moment {
+                node: nodes.node,
+                peer: nodes.peer,
+                name,
+            },
+        );
         self.core.schedule_faults_of_critical_moment(name, nodes);
     }
 
@@ -203,7 +219,8 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.core.reports_moments = true;
     }
 
-    /// Reports each sent message to [`Observer::on_send`]. The run is slower, but has the same events.
+    /// Reports each sent message to [`Observer::on_send`]. The run is slower, but has the same
+    /// events.
     pub fn report_sends(&mut self) {
         self.core.reports_sends = true;
         self.core.update_link_fault_flags();
@@ -212,13 +229,23 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// Counts the writes of `node` if they need a sync, and the outputs that wait for a sync.
     pub(crate) fn count_writes_and_held_outputs(&self, node: NodeId) -> (u64, usize) {
         let state = &self.core.nodes[node.index()];
-        let writes = state.writes.as_ref().filter(|_| state.flags.writes_need_sync);
+        let writes = state
+            .writes
+            .as_ref()
+            .filter(|_| state.flags.writes_need_sync);
         writes.map_or((0, 0), |writes| (writes.next_ticket, writes.delayed.len()))
     }
 
     /// Lists the nodes that a partition prevents `node` from sending to.
     pub(crate) fn list_unreachable_nodes(&self, node: NodeId) -> Vec<NodeId> {
-        self.filter_nodes(|to| to != node && self.core.network.partitions.blocks_link(LinkId::new(node, to)))
+        self.filter_nodes(|to| {
+            to != node
+                && self
+                    .core
+                    .network
+                    .partitions
+                    .blocks_link(LinkId::new(node, to))
+        })
     }
 
     pub(crate) fn record_injections(&mut self) {
@@ -227,7 +254,10 @@ impl<P: Process, C: Client<P>> World<P, C> {
     }
 
     pub(crate) fn take_injections(&mut self) -> InjectionLog {
-        self.core.injections.take().map_or_else(InjectionLog::default, |log| *log)
+        self.core
+            .injections
+            .take()
+            .map_or_else(InjectionLog::default, |log| *log)
     }
 
     pub(crate) fn reduce_workload_between_faults(&mut self, share: Probability) {
@@ -247,12 +277,22 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// Sends an admin command to `node`.
     #[track_caller]
     pub fn send_command(&mut self, node: NodeId, command: P::Admin) {
-        assert!(node.index() < self.core.nodes.len(), "a command is sent to {node}, which is not a node");
-        self.core.schedule_event(self.core.now, Event::Admin { node, command });
+        assert!(
+            node.index() < self.core.nodes.len(),
+            "a command is sent to {node}, which is not a node"
+        );
+        self.core
+            .schedule_event(self.core.now, Event::Admin { node, command });
     }
 
-    /// Runs until the time `end` or the event count `events`. Returns true if the run reached `end`.
-    pub fn run_until<O: Observer<P>>(&mut self, end: SimTime, events: u64, observer: &mut O) -> bool {
+    /// Runs until the time `end` or the event count `events`. Returns true if the run reached
+    /// `end`.
+    pub fn run_until<O: Observer<P>>(
+        &mut self,
+        end: SimTime,
+        events: u64,
+        observer: &mut O,
+    ) -> bool {
         let end = end.min(LAST_TIME);
         while self.core.counters.events < events && self.execute_next_event_if_due(end, observer) {}
         self.core.queue.next_time().is_none_or(|time| time > end)
@@ -270,13 +310,21 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     /// Executes the next event. Returns false if no event is due until `end`.
     #[inline(always)]
-    pub fn execute_next_event_if_due<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) -> bool {
+    pub fn execute_next_event_if_due<O: Observer<P>>(
+        &mut self,
+        end: SimTime,
+        observer: &mut O,
+    ) -> bool {
         loop {
-            let Some(entry) = self.core.queue.pop_entry_if_due(end) else { return false };
+            let Some(entry) = self.core.queue.pop_entry_if_due(end) else {
+                return false;
+            };
             if self.core.queue.len() >= MIN_PENDING_FOR_PREFETCH {
                 self.prefetch_next_events();
             }
-            if self.deliver_on_fast_path(entry, observer) || self.execute_queued_event(entry, observer) {
+            if self.deliver_on_fast_path(entry, observer)
+                || self.execute_queued_event(entry, observer)
+            {
                 return true;
             }
         }
@@ -290,17 +338,20 @@ impl<P: Process, C: Client<P>> World<P, C> {
         let slot = self.core.queue.peek_event_slot(PREFETCH_NODE_AHEAD);
         let next = slot.and_then(|slot| self.core.events.peek_value(slot));
         if let Some(Event::Message { to, .. } | Event::Timer { node: to, .. }) = next {
-            self.core.decisions.prefetch_random_stream(RandomStreamId::Node(*to));
+            self.core
+                .decisions
+                .prefetch_random_stream(RandomStreamId::Node(*to));
             prefetch_memory(&self.core.nodes[to.index()]);
             prefetch_memory(&self.processes[to.index()]);
         }
     }
 
-    /// Delivers a message on the fast path. Returns false if the event needs the slow path. The code moves
-    /// the message only once, because a copy of a large message is expensive.
+    /// Delivers a message on the fast path. Returns false if the event needs the slow path. The
+    /// code moves the message only once, because a copy of a large message is expensive.
     #[inline(always)]
     fn deliver_on_fast_path<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) -> bool {
-        let Some(Event::Message { from, to, message }) = self.core.events.peek_value(entry.slot) else {
+        let Some(Event::Message { from, to, message }) = self.core.events.peek_value(entry.slot)
+        else {
             return false;
         };
         let (from, to) = (*from, *to);
@@ -308,17 +359,33 @@ impl<P: Process, C: Client<P>> World<P, C> {
         if !self.core.all_links_open || flags.is_down || flags.may_be_busy {
             return false;
         }
-        debug_assert!(entry.time >= self.core.now, "events occur in the order of time");
+        debug_assert!(
+            entry.time >= self.core.now,
+            "events occur in the order of time"
+        );
         self.core.now = entry.time;
-        add_message_to_digest(&mut self.core.digest, entry.time, LinkId::new(from, to), message);
+        add_message_to_digest(
+            &mut self.core.digest,
+            entry.time,
+            LinkId::new(from, to),
+            message,
+        );
         increase_counter(&mut self.core.counters.events, 1);
         increase_counter(&mut self.core.counters.messages_delivered, 1);
         observer.on_happening(entry.time, &Happening::Message { from, to, message });
-        let event =
-            self.core.events.take_expected(entry.slot, |event| matches!(event, Event::Message { .. }));
-        let Event::Message { message, .. } = event else { return false };
+        let event = self
+            .core
+            .events
+            .take_expected(entry.slot, |event| matches!(event, Event::Message { .. }));
+        let Event::Message { message, .. } = event else {
+            return false;
+        };
         if let Some(process) = &mut self.processes[to.index()] {
-            let mut host = NodeOutputHandler { core: &mut self.core, observer, node: to };
+            let mut host = NodeOutputHandler {
+                core: &mut self.core,
+                observer,
+                node: to,
+            };
             process.on_message(from, message, &mut host);
         }
         self.flush_disk_writes(to, observer);
@@ -328,13 +395,23 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// Executes an event on the slow path. Returns false for a timer that is not due.
     #[inline]
     fn execute_queued_event<O: Observer<P>>(&mut self, entry: Entry, observer: &mut O) -> bool {
-        let (core, Entry { time, sequence, slot }) = (&mut self.core, entry);
+        let (
+            core,
+            Entry {
+                time,
+                sequence,
+                slot,
+            },
+        ) = (&mut self.core, entry);
         let event = core.events.take(slot);
         let popped = match &event {
-            Event::Timer { node, index } => {
-                core.nodes[node.index()].timers.get_or_init().pop(*index, sequence)
+            Event::Timer { node, index } => core.nodes[node.index()]
+                .timers
+                .get_or_init()
+                .pop(*index, sequence),
+            Event::ClientTimer { client, index } => {
+                core.clients[client.index()].timers.pop(*index, sequence)
             }
-            Event::ClientTimer { client, index } => core.clients[client.index()].timers.pop(*index, sequence),
             _ => PoppedTimer::Due,
         };
         match popped {
@@ -359,31 +436,72 @@ impl<P: Process, C: Client<P>> World<P, C> {
         if let Some(link) = event.find_network_link() {
             if !self.core.all_links_open {
                 if self.core.network.partitions.blocks_link(link) {
-                    return self.core.report_lost_message(link, event.kind(), Loss::Blocked, observer);
+                    return self.core.report_lost_message(
+                        link,
+                        event.kind(),
+                        Loss::Blocked,
+                        observer,
+                    );
                 }
                 if self.core.network.link_faults.is_link_stalled(link) {
                     self.core.counters.messages_clogged += 1;
                     return self.core.stalled_messages.push(event);
                 }
             }
-            if link.to.as_node().is_some_and(|node| !self.core.nodes[node.index()].is_up()) {
-                return self.core.report_lost_message(link, event.kind(), Loss::Down, observer);
+            if link
+                .to
+                .as_node()
+                .is_some_and(|node| !self.core.nodes[node.index()].is_up())
+            {
+                return self
+                    .core
+                    .report_lost_message(link, event.kind(), Loss::Down, observer);
             }
             let is_corrupted = matches!(event, Event::Fault(_));
-            increase_counter(&mut self.core.counters.messages_delivered, u64::from(!is_corrupted));
+            increase_counter(
+                &mut self.core.counters.messages_delivered,
+                u64::from(!is_corrupted),
+            );
         }
         match event {
             // Most messages on the slow path go to busy nodes, and therefore need the inbox.
             Event::Message { from, to, message } => {
                 self.deliver_through_inbox(to, InboxItem::Message { from, message }, observer);
             }
-            Event::Request { client, to, id, request } => {
-                self.deliver(to, InboxItem::Request { client, id, request }, observer);
+            Event::Request {
+                client,
+                to,
+                id,
+                request,
+            } => {
+                self.deliver(
+                    to,
+                    InboxItem::Request {
+                        client,
+                        id,
+                        request,
+                    },
+                    observer,
+                );
             }
-            Event::Response { from, client, id, response } => {
-                let happening = Happening::Response { from, client, id, response: &response };
+            Event::Response {
+                from,
+                client,
+                id,
+                response,
+            } => {
+                let happening = Happening::Response {
+                    from,
+                    client,
+                    id,
+                    response: &response,
+                };
                 observer.on_happening(self.core.now, &happening);
-                let mut host = ClientOutputHandler { core: &mut self.core, observer, client };
+                let mut host = ClientOutputHandler {
+                    core: &mut self.core,
+                    observer,
+                    client,
+                };
                 self.clients[client.index()].on_response(from, id, response, &mut host);
             }
             Event::Timer { node, index } => {
@@ -391,20 +509,37 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             Event::ClientTimer { client, index } => {
                 let timers = &mut self.core.clients[client.index()].timers;
-                let Some(timer) = timers.take_due_timer(index, sequence) else { return };
+                let Some(timer) = timers.take_due_timer(index, sequence) else {
+                    return;
+                };
                 timer.hash(&mut self.core.digest);
                 observer.on_happening(self.core.now, &Happening::ClientTimer { client, timer });
-                let mut host = ClientOutputHandler { core: &mut self.core, observer, client };
+                let mut host = ClientOutputHandler {
+                    core: &mut self.core,
+                    observer,
+                    client,
+                };
                 self.clients[client.index()].on_timer(timer, &mut host);
             }
-            Event::SyncEnd { node, incarnation, .. } | Event::Wake { node, incarnation }
+            Event::SyncEnd {
+                node, incarnation, ..
+            }
+            | Event::Wake { node, incarnation }
                 if !self.core.nodes[node.index()].is_incarnation_running(incarnation) => {}
-            Event::SyncEnd { node, journal, .. } => self.handle_disk_sync_end(node, journal, observer),
+            Event::SyncEnd { node, journal, .. } => {
+                self.handle_disk_sync_end(node, journal, observer)
+            }
             Event::Wake { node, .. } => self.handle_next_inbox_item(node, observer),
-            Event::Admin { node, command } => self.deliver(node, InboxItem::Admin { command }, observer),
+            Event::Admin { node, command } => {
+                self.deliver(node, InboxItem::Admin { command }, observer)
+            }
             Event::Start { node } => self.start_node(node, BootKind::First, observer),
             Event::StartClient { client } => {
-                let mut host = ClientOutputHandler { core: &mut self.core, observer, client };
+                let mut host = ClientOutputHandler {
+                    core: &mut self.core,
+                    observer,
+                    client,
+                };
                 self.clients[client.index()].start(&mut host);
             }
             Event::Fault(event) => self.execute_fault_event(event, observer),
@@ -413,21 +548,37 @@ impl<P: Process, C: Client<P>> World<P, C> {
 }
 
 impl<P: Process, C> World<P, C> {
-    pub(super) fn start_node<O: Observer<P>>(&mut self, node: NodeId, kind: BootKind, observer: &mut O) {
+    pub(super) fn start_node<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        kind: BootKind,
+        observer: &mut O,
+    ) {
         let state = &mut self.core.nodes[node.index()];
         debug_assert!(!state.is_up(), "{node} starts while it is up");
         let incarnation = state.incarnation;
-        let records = state.writes.as_mut().map_or(Vec::new(), |writes| writes.disk.recover_records());
+        let records = state
+            .writes
+            .as_mut()
+            .map_or(Vec::new(), |writes| writes.disk.recover_records());
         let boot = Boot::new(kind, incarnation, records);
         let has_slow_syncs = !(self.core.disk.sync.is_zero() && self.core.disk.fail_sync.is_zero());
-        let has_disk_fault = state.writes.as_ref().is_some_and(|writes| writes.disk.faults.had_fault);
+        let has_disk_fault = state
+            .writes
+            .as_ref()
+            .is_some_and(|writes| writes.disk.faults.had_fault);
         state.flags.is_down = false;
-        state.flags.may_be_busy = state.inbox.as_ref().is_some() || !self.core.service_time.is_zero();
+        state.flags.may_be_busy =
+            state.inbox.as_ref().is_some() || !self.core.service_time.is_zero();
         state.flags.writes_need_sync = has_slow_syncs || has_disk_fault;
         state.incarnation += 1;
         observer.on_happening(self.core.now, &Happening::Started { node, incarnation });
         let config = select_config(&*self.config, &self.node_configs, node, self.core.now);
-        let mut host = NodeOutputHandler { core: &mut self.core, observer, node };
+        let mut host = NodeOutputHandler {
+            core: &mut self.core,
+            observer,
+            node,
+        };
         self.processes[node.index()] = Some(P::start(config, boot, &mut host));
         self.flush_disk_writes(node, observer);
     }
@@ -444,7 +595,12 @@ impl<P: Process, C> World<P, C> {
 
     /// Puts the event into the inbox, unless the node can handle the event at once.
     #[inline(never)]
-    fn deliver_through_inbox<O: Observer<P>>(&mut self, node: NodeId, item: InboxItem<P>, observer: &mut O) {
+    fn deliver_through_inbox<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        item: InboxItem<P>,
+        observer: &mut O,
+    ) {
         let state = &mut self.core.nodes[node.index()];
         if !state.is_up() {
             return;
@@ -463,23 +619,32 @@ impl<P: Process, C> World<P, C> {
             let at = self.core.now.max(inbox.paused_until) + service_time;
             inbox.wakes_at = Some(at);
             let incarnation = state.incarnation;
-            self.core.schedule_event(at, Event::Wake { node, incarnation });
+            self.core
+                .schedule_event(at, Event::Wake { node, incarnation });
         }
     }
 
     fn handle_next_inbox_item<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         let now = self.core.now;
-        let NodeState { inbox, incarnation, .. } = &mut self.core.nodes[node.index()];
+        let NodeState {
+            inbox, incarnation, ..
+        } = &mut self.core.nodes[node.index()];
         let (inbox, incarnation) = (inbox.get_or_init(), *incarnation);
         if inbox.wakes_at != Some(now) {
             return; // A later wake event has replaced this event.
         }
         // After a pause, the node processes the interrupted event from the beginning.
-        let item = if now < inbox.paused_until { None } else { inbox.items.pop_front() };
+        let item = if now < inbox.paused_until {
+            None
+        } else {
+            inbox.items.pop_front()
+        };
         let service_time = self.core.service_time + inbox.service_time_added_by_faults(now);
-        inbox.wakes_at = (!inbox.items.is_empty()).then_some(now.max(inbox.paused_until) + service_time);
+        inbox.wakes_at =
+            (!inbox.items.is_empty()).then_some(now.max(inbox.paused_until) + service_time);
         if let Some(next) = inbox.wakes_at {
-            self.core.schedule_event(next, Event::Wake { node, incarnation });
+            self.core
+                .schedule_event(next, Event::Wake { node, incarnation });
         }
         if let Some(item) = item {
             self.handle_inbox_item(node, item, observer);
@@ -487,26 +652,56 @@ impl<P: Process, C> World<P, C> {
     }
 
     #[inline]
-    fn handle_inbox_item<O: Observer<P>>(&mut self, node: NodeId, item: InboxItem<P>, observer: &mut O) {
+    fn handle_inbox_item<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        item: InboxItem<P>,
+        observer: &mut O,
+    ) {
         let now = self.core.now;
-        let Some(process) = &mut self.processes[node.index()] else { return };
-        let mut host = NodeOutputHandler { core: &mut self.core, observer, node };
+        let Some(process) = &mut self.processes[node.index()] else {
+            return;
+        };
+        let mut host = NodeOutputHandler {
+            core: &mut self.core,
+            observer,
+            node,
+        };
         match item {
             InboxItem::Message { from, message } => {
-                host.observer.on_happening(now, &Happening::Message { from, to: node, message: &message });
+                host.observer.on_happening(
+                    now,
+                    &Happening::Message {
+                        from,
+                        to: node,
+                        message: &message,
+                    },
+                );
                 process.on_message(from, message, &mut host);
             }
-            InboxItem::Request { client, id, request } => {
-                let happening = Happening::Request { client, to: node, id, request: &request };
+            InboxItem::Request {
+                client,
+                id,
+                request,
+            } => {
+                let happening = Happening::Request {
+                    client,
+                    to: node,
+                    id,
+                    request: &request,
+                };
                 host.observer.on_happening(now, &happening);
                 process.on_request(client, id, request, &mut host);
             }
             InboxItem::Timer { index, sequence } => {
                 let timers = host.core.nodes[node.index()].timers.get_or_init();
-                let Some(timer) = timers.take_due_timer(index, sequence) else { return };
+                let Some(timer) = timers.take_due_timer(index, sequence) else {
+                    return;
+                };
                 increase_counter(&mut host.core.counters.timers, 1);
                 timer.hash(&mut host.core.digest);
-                host.observer.on_happening(now, &Happening::Timer { node, timer });
+                host.observer
+                    .on_happening(now, &Happening::Timer { node, timer });
                 process.on_timer(timer, &mut host);
             }
             InboxItem::Durable { writes } => {
@@ -514,7 +709,13 @@ impl<P: Process, C> World<P, C> {
                 self.deliver_disk_write_results(node, writes, observer);
             }
             InboxItem::Admin { command } => {
-                host.observer.on_happening(now, &Happening::Admin { node, command: &command });
+                host.observer.on_happening(
+                    now,
+                    &Happening::Admin {
+                        node,
+                        command: &command,
+                    },
+                );
                 process.on_admin(command, &mut host);
             }
         }
@@ -531,15 +732,32 @@ impl<P: Process, C> World<P, C> {
         }
     }
 
-    fn handle_disk_sync_end<O: Observer<P>>(&mut self, node: NodeId, journal: JournalId, observer: &mut O) {
+    fn handle_disk_sync_end<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        journal: JournalId,
+        observer: &mut O,
+    ) {
         let now = self.core.now;
-        let NodeState { writes, incarnation, .. } = &mut self.core.nodes[node.index()];
-        let (DiskWrites { disk, completed, .. }, incarnation) = (writes.get_or_init(), *incarnation);
+        let NodeState {
+            writes,
+            incarnation,
+            ..
+        } = &mut self.core.nodes[node.index()];
+        let (
+            DiskWrites {
+                disk, completed, ..
+            },
+            incarnation,
+        ) = (writes.get_or_init(), *incarnation);
         let decisions = &mut self.core.decisions;
         let chance = self.core.disk.fail_sync;
         // A stalled sync can fail only after the stall has ended.
         let mut fails_by_chance = || {
-            !chance.is_zero() && decisions.random_stream(RandomStreamId::SyncFailures(node)).chance(chance)
+            !chance.is_zero()
+                && decisions
+                    .random_stream(RandomStreamId::SyncFailures(node))
+                    .chance(chance)
         };
         let fails = disk.faults.find_end_of_stall(now).is_none()
             && (fails_by_chance() || disk.faults.consume_injected_sync_failure());
@@ -550,14 +768,27 @@ impl<P: Process, C> World<P, C> {
         let writes = (completed.len() - before) as u64;
         self.report_sync_end(node, end, observer);
         if let SyncResult::Stalled(until) = end {
-            return self.core.schedule_event(until, Event::SyncEnd { node, journal, incarnation });
+            return self.core.schedule_event(
+                until,
+                Event::SyncEnd {
+                    node,
+                    journal,
+                    incarnation,
+                },
+            );
         }
         self.core.start_disk_syncs(node);
         self.deliver(node, InboxItem::Durable { writes }, observer);
     }
 
-    /// For each finished write, sends the messages that waited for the write, and then notifies the process.
-    fn deliver_disk_write_results<O: Observer<P>>(&mut self, node: NodeId, writes: u64, observer: &mut O) {
+    /// For each finished write, sends the messages that waited for the write, and then notifies the
+    /// process.
+    fn deliver_disk_write_results<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        writes: u64,
+        observer: &mut O,
+    ) {
         for _ in 0..writes {
             let state = &mut self.core.nodes[node.index()];
             let writes = state.writes.get_or_init();
@@ -572,8 +803,14 @@ impl<P: Process, C> World<P, C> {
                 writes.complete_write(ticket);
                 self.send_waiting_messages(node, observer);
             }
-            let Some(process) = &mut self.processes[node.index()] else { break };
-            let mut host = NodeOutputHandler { core: &mut self.core, observer, node };
+            let Some(process) = &mut self.processes[node.index()] else {
+                break;
+            };
+            let mut host = NodeOutputHandler {
+                core: &mut self.core,
+                observer,
+                node,
+            };
             process.on_durable(ticket, result, &mut host);
         }
     }
@@ -583,11 +820,23 @@ impl<P: Process, C> World<P, C> {
             let state = &mut self.core.nodes[node.index()];
             let writes = state.writes.get_or_init();
             state.flags.has_write_barrier = !writes.barrier.is_empty();
-            let Some(effect) = writes.pop_message_if_writes_are_durable() else { break };
-            let mut host = NodeOutputHandler { core: &mut self.core, observer, node };
+            let Some(effect) = writes.pop_message_if_writes_are_durable() else {
+                break;
+            };
+            let mut host = NodeOutputHandler {
+                core: &mut self.core,
+                observer,
+                node,
+            };
             match effect {
-                DelayedOutput::Message { to, message } => host.send_message_immediately(to, message),
-                DelayedOutput::Reply { client, id, response } => host.send_response(client, id, response),
+                DelayedOutput::Message { to, message } => {
+                    host.send_message_immediately(to, message)
+                }
+                DelayedOutput::Reply {
+                    client,
+                    id,
+                    response,
+                } => host.send_response(client, id, response),
                 DelayedOutput::Observation(observation) => {
                     observer.on_observation(self.core.now, node, &observation);
                 }
@@ -607,21 +856,37 @@ fn check_world_config<P: Process>(config: &WorldConfig<P>) {
     for (number, fault) in (1..).zip(&config.faults) {
         let place = format!("fault {number} (`{}`)", fault.action.kind());
         check_nodes(&place, &fault.action.list_node_ids());
-        fault.lasts.iter().chain(&fault.when.every).for_each(|duration| duration.check_range(&place));
+        fault
+            .lasts
+            .iter()
+            .chain(&fault.when.every)
+            .for_each(|duration| duration.check_range(&place));
         if let Action::Admin { command, .. } = &fault.action {
             let is_known = (config.admin)(command).is_some();
-            assert!(is_known, "{place}: `Simulation::with_admin_commands` sets no parser for `{command}`");
+            assert!(
+                is_known,
+                "{place}: `Simulation::with_admin_commands` sets no parser for `{command}`"
+            );
         }
     }
     for FaultTrigger { fault, condition } in &config.triggers {
-        assert!((*fault as usize) < config.faults.len(), "a trigger names the missing fault number {fault}");
+        assert!(
+            (*fault as usize) < config.faults.len(),
+            "a trigger names the missing fault number {fault}"
+        );
         condition.after.check_range("the delay of a trigger");
     }
     for (number, link) in (1..).zip(&config.network.overrides) {
         let place = format!("link {number}");
         check_nodes(&place, &[&link.from[..], &link.to[..]].concat());
-        link.latency.iter().for_each(|latency| latency.check_range(&format!("the latency of {place}")));
+        link.latency
+            .iter()
+            .for_each(|latency| latency.check_range(&format!("the latency of {place}")));
     }
-    config.network.links.latency.check_range("the latency of the network");
+    config
+        .network
+        .links
+        .latency
+        .check_range("the latency of the network");
     config.disk.sync.check_range("the sync time of the disk");
 }

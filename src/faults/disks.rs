@@ -12,10 +12,22 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Stalls a node's disk. No sync completes until the fault ends.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
-        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Stalled, .. }),
+        matches: |action| {
+            matches!(
+                action,
+                Action::Disk {
+                    ailment: DiskFault::Stalled,
+                    ..
+                }
+            )
+        },
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Stalled, table))),
         counter: Some("syncs_stalled"),
-        generators: &[FaultGenerator::new(21, ClusterRequirement::Nodes(1), add_random_disk_fault)],
+        generators: &[FaultGenerator::new(
+            21,
+            ClusterRequirement::Nodes(1),
+            add_random_disk_fault,
+        )],
         ..COMMON
     },
     FaultKind {
@@ -24,20 +36,39 @@ pub(super) const KINDS: &[FaultKind] = &[
               `factor`, or adds `by` to the duration.",
         keys: &[TARGET, FACTOR, BY, FOR],
         forms: &[&["target", "for", "factor"], &["target", "for", "by"]],
-        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Slow { .. }, .. }),
+        matches: |action| {
+            matches!(
+                action,
+                Action::Disk {
+                    ailment: DiskFault::Slow { .. },
+                    ..
+                }
+            )
+        },
         parse: Some(|table| {
             let (factor, by) = match (table.count("factor"), table.duration("by")) {
                 (Some(factor), None) => (factor, SimDuration::ZERO),
                 (None, Some(by)) => (1, by),
-                _ => return Err(KeyProblem::new("by", "`slow_disk` needs exactly one of `factor` and `by`")),
+                _ => {
+                    return Err(KeyProblem::new(
+                        "by",
+                        "`slow_disk` needs exactly one of `factor` and `by`",
+                    ));
+                }
             };
             Ok(create_disk_fault(DiskFault::Slow { factor, by }, table))
         }),
         counter: Some("syncs_slowed"),
-        generators: &[FaultGenerator::new(22, ClusterRequirement::Nodes(1), |draw| {
-            draw.add_repeated_fault(500.0, 5_000.0).set_random_target("target");
-            draw.set_random_duration("by", 1.0, 300.0).set_random_fault_duration(50.0, 3_000.0);
-        })],
+        generators: &[FaultGenerator::new(
+            22,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.add_repeated_fault(500.0, 5_000.0)
+                    .set_random_target("target");
+                draw.set_random_duration("by", 1.0, 300.0)
+                    .set_random_fault_duration(50.0, 3_000.0);
+            },
+        )],
         ..COMMON
     },
     FaultKind {
@@ -46,20 +77,40 @@ pub(super) const KINDS: &[FaultKind] = &[
               lose the writes of that sync.",
         keys: &[TARGET, COUNT],
         forms: &[&["target"]],
-        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::FailsSyncs(_), .. }),
+        matches: |action| {
+            matches!(
+                action,
+                Action::Disk {
+                    ailment: DiskFault::FailsSyncs(_),
+                    ..
+                }
+            )
+        },
         parse: Some(|table| {
-            Ok(create_disk_fault(DiskFault::FailsSyncs(table.count("count").unwrap_or(1)), table))
+            Ok(create_disk_fault(
+                DiskFault::FailsSyncs(table.count("count").unwrap_or(1)),
+                table,
+            ))
         }),
         counter: Some("syncs_failed"),
-        probability: Some(ProbabilitySetting { section: "disk", counter: "syncs_failed" }),
-        generators: &[FaultGenerator::new(23, ClusterRequirement::Nodes(1), |draw| {
-            if draw.flip_coin() {
-                draw.select_section(|drawn| &mut drawn.disk).set_random_probability("fail_sync", 0.001, 0.02);
-            } else {
-                draw.add_repeated_fault(500.0, 5_000.0).set_random_target("target");
-                draw.set_random_integer("count", 1, 5);
-            }
-        })],
+        probability: Some(ProbabilitySetting {
+            section: "disk",
+            counter: "syncs_failed",
+        }),
+        generators: &[FaultGenerator::new(
+            23,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                if draw.flip_coin() {
+                    draw.select_section(|drawn| &mut drawn.disk)
+                        .set_random_probability("fail_sync", 0.001, 0.02);
+                } else {
+                    draw.add_repeated_fault(500.0, 5_000.0)
+                        .set_random_target("target");
+                    draw.set_random_integer("count", 1, 5);
+                }
+            },
+        )],
         ..COMMON
     },
     FaultKind {
@@ -67,10 +118,22 @@ pub(super) const KINDS: &[FaultKind] = &[
         doc: "Makes a node's disk reject writes until the fault ends. The node gets an error for each write.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
-        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Full, .. }),
+        matches: |action| {
+            matches!(
+                action,
+                Action::Disk {
+                    ailment: DiskFault::Full,
+                    ..
+                }
+            )
+        },
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Full, table))),
         counter: Some("writes_refused"),
-        generators: &[FaultGenerator::new(24, ClusterRequirement::Nodes(1), add_random_disk_fault)],
+        generators: &[FaultGenerator::new(
+            24,
+            ClusterRequirement::Nodes(1),
+            add_random_disk_fault,
+        )],
         ..COMMON
     },
     FaultKind {
@@ -79,17 +142,34 @@ pub(super) const KINDS: &[FaultKind] = &[
               its next start.",
         keys: &[TARGET],
         forms: &[&["target"]],
-        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Rots, .. }),
+        matches: |action| {
+            matches!(
+                action,
+                Action::Disk {
+                    ailment: DiskFault::Rots,
+                    ..
+                }
+            )
+        },
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Rots, table))),
         counter: Some("records_rotted"),
-        probability: Some(ProbabilitySetting { section: "disk", counter: "records_rotted" }),
-        generators: &[FaultGenerator::new(25, ClusterRequirement::Nodes(3), |draw| {
-            if draw.flip_coin() {
-                draw.select_section(|drawn| &mut drawn.disk).set_random_probability("bit_rot", 0.01, 0.3);
-            } else {
-                draw.add_repeated_fault(1_000.0, 10_000.0).set_target("target", Target::Random);
-            }
-        })],
+        probability: Some(ProbabilitySetting {
+            section: "disk",
+            counter: "records_rotted",
+        }),
+        generators: &[FaultGenerator::new(
+            25,
+            ClusterRequirement::Nodes(3),
+            |draw| {
+                if draw.flip_coin() {
+                    draw.select_section(|drawn| &mut drawn.disk)
+                        .set_random_probability("bit_rot", 0.01, 0.3);
+                } else {
+                    draw.add_repeated_fault(1_000.0, 10_000.0)
+                        .set_target("target", Target::Random);
+                }
+            },
+        )],
         ..COMMON
     },
     FaultKind {
@@ -98,44 +178,77 @@ pub(super) const KINDS: &[FaultKind] = &[
               writes of these syncs, unless a real sync has followed.",
         keys: &[TARGET, FOR],
         forms: &[&["target", "for"]],
-        matches: |action| matches!(action, Action::Disk { ailment: DiskFault::Lies, .. }),
+        matches: |action| {
+            matches!(
+                action,
+                Action::Disk {
+                    ailment: DiskFault::Lies,
+                    ..
+                }
+            )
+        },
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Lies, table))),
         counter: Some("writes_forgotten"),
         is_tolerated: false,
-        generators: &[FaultGenerator::new(26, ClusterRequirement::Nodes(3), |draw| {
-            draw.add_repeated_fault(1_000.0, 10_000.0).set_target("target", Target::Random);
-            draw.set_random_fault_duration(50.0, 3_000.0);
-        })],
+        generators: &[FaultGenerator::new(
+            26,
+            ClusterRequirement::Nodes(3),
+            |draw| {
+                draw.add_repeated_fault(1_000.0, 10_000.0)
+                    .set_target("target", Target::Random);
+                draw.set_random_fault_duration(50.0, 3_000.0);
+            },
+        )],
         ..COMMON
     },
     FaultKind {
         name: "torn",
-        probability: Some(ProbabilitySetting { section: "disk", counter: "writes_torn" }),
-        generators: &[FaultGenerator::new(20, ClusterRequirement::Nodes(1), |draw| {
-            draw.select_section(|drawn| &mut drawn.disk).set_random_probability("torn", 0.9, 1.0);
-        })],
+        probability: Some(ProbabilitySetting {
+            section: "disk",
+            counter: "writes_torn",
+        }),
+        generators: &[FaultGenerator::new(
+            20,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.select_section(|drawn| &mut drawn.disk)
+                    .set_random_probability("torn", 0.9, 1.0);
+            },
+        )],
         ..COMMON
     },
 ];
 
-const FACTOR: Key =
-    Key::new("factor", KeyKind::count(2..=1_000_000, "times"), "Multiplier of the sync duration.");
+const FACTOR: Key = Key::new(
+    "factor",
+    KeyKind::count(2..=1_000_000, "times"),
+    "Multiplier of the sync duration.",
+);
 const BY: Key = Key::new("by", TIME, "Time added to each sync.");
-const COUNT: Key =
-    Key::new("count", KeyKind::count(1..=u64::MAX, "syncs"), "Number of syncs that fail.").with_default("1");
+const COUNT: Key = Key::new(
+    "count",
+    KeyKind::count(1..=u64::MAX, "syncs"),
+    "Number of syncs that fail.",
+)
+.with_default("1");
 
 fn create_disk_fault(fault: DiskFault, table: &Settings) -> Action {
-    Action::Disk { ailment: fault, target: parse_target(table) }
+    Action::Disk {
+        ailment: fault,
+        target: parse_target(table),
+    }
 }
 
 fn add_random_disk_fault(draw: &mut SettingsSampler<'_>) {
-    draw.add_repeated_fault(500.0, 5_000.0).set_random_target("target");
+    draw.add_repeated_fault(500.0, 5_000.0)
+        .set_random_target("target");
     draw.set_random_fault_duration(10.0, 3_000.0);
 }
 
 /// Faults with random targets damage at most as many disks as the protocol tolerates.
 ///
-/// The simulator cannot detect when lost records are restored, so a disk with lost records stays damaged.
+/// The simulator cannot detect when lost records are restored, so a disk with lost records stays
+/// damaged.
 #[derive(Clone, Debug)]
 pub struct DamagedDisks {
     max_damaged: usize,
@@ -145,7 +258,10 @@ pub struct DamagedDisks {
 
 impl DamagedDisks {
     pub fn new(max_damaged: u32) -> Self {
-        DamagedDisks { max_damaged: max_damaged as usize, damaged: Vec::new() }
+        DamagedDisks {
+            max_damaged: max_damaged as usize,
+            damaged: Vec::new(),
+        }
     }
 
     pub fn is_disk_damage_allowed(&self, node: NodeId) -> bool {
@@ -173,7 +289,8 @@ impl DamagedDisks {
     }
 
     pub fn mark_disk_repaired(&mut self, node: NodeId) {
-        self.damaged.retain(|(damaged, is_repairable)| *damaged != node || !is_repairable);
+        self.damaged
+            .retain(|(damaged, is_repairable)| *damaged != node || !is_repairable);
     }
 }
 
@@ -194,7 +311,10 @@ mod tests {
                 && damaged_disks.is_disk_damage_allowed(b)
         );
         damaged_disks.mark_disk_repaired(b);
-        assert!(!damaged_disks.is_disk_damage_allowed(c), "lost records stay lost");
+        assert!(
+            !damaged_disks.is_disk_damage_allowed(c),
+            "lost records stay lost"
+        );
         damaged_disks.mark_disk_damaged(a);
         damaged_disks.mark_disk_repaired(a);
         assert!(damaged_disks.is_disk_damage_allowed(c) && !damaged_disks.is_disk_damaged(a));

@@ -27,7 +27,14 @@ impl MessageFault {
     /// assert_eq!(fault.count, 1);
     /// ```
     pub fn new(effect: MessageEffect) -> Self {
-        MessageFault { message: None, from: None, to: None, nth: 1, count: 1, effect }
+        MessageFault {
+            message: None,
+            from: None,
+            to: None,
+            nth: 1,
+            count: 1,
+            effect,
+        }
     }
 }
 
@@ -56,9 +63,25 @@ pub struct TargetedMessageFault {
 }
 
 impl From<MessageFault> for TargetedMessageFault {
-    fn from(MessageFault { message, from, to, nth, count, effect }: MessageFault) -> Self {
+    fn from(
+        MessageFault {
+            message,
+            from,
+            to,
+            nth,
+            count,
+            effect,
+        }: MessageFault,
+    ) -> Self {
         let [from, to] = [from, to].map(|node| Some(Target::Nodes(vec![node?])));
-        TargetedMessageFault { message, from, to, nth, count, effect }
+        TargetedMessageFault {
+            message,
+            from,
+            to,
+            nth,
+            count,
+            effect,
+        }
     }
 }
 
@@ -78,7 +101,11 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| find_message_effect(action) == Some(MessageEffect::Drop),
         parse: Some(|table| Ok(create_message_fault(MessageEffect::Drop, table))),
         counter: Some("messages_dropped"),
-        generators: &[FaultGenerator::new(8, ClusterRequirement::Nodes(1), add_random_message_fault)],
+        generators: &[FaultGenerator::new(
+            8,
+            ClusterRequirement::Nodes(1),
+            add_random_message_fault,
+        )],
         ..COMMON
     },
     FaultKind {
@@ -89,7 +116,10 @@ pub(super) const KINDS: &[FaultKind] = &[
         is_time_optional: true,
         matches: |action| matches!(find_message_effect(action), Some(MessageEffect::Delay(_))),
         parse: Some(|table| {
-            Ok(create_message_fault(MessageEffect::Delay(table.duration("by").unwrap_or_default()), table))
+            Ok(create_message_fault(
+                MessageEffect::Delay(table.duration("by").unwrap_or_default()),
+                table,
+            ))
         }),
         counter: Some("messages_delayed"),
         generators: &[
@@ -116,7 +146,10 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| find_message_effect(action) == Some(MessageEffect::Duplicate),
         parse: Some(|table| Ok(create_message_fault(MessageEffect::Duplicate, table))),
         counter: Some("messages_repeated"),
-        probability: Some(ProbabilitySetting { section: "network", counter: "messages_duplicated" }),
+        probability: Some(ProbabilitySetting {
+            section: "network",
+            counter: "messages_duplicated",
+        }),
         generators: &[
             FaultGenerator::new(1, ClusterRequirement::Nodes(1), |draw| {
                 draw.set_random_probability("duplicate", 0.005, 0.3);
@@ -127,52 +160,81 @@ pub(super) const KINDS: &[FaultKind] = &[
     },
     FaultKind {
         name: "loss",
-        probability: Some(ProbabilitySetting { section: "network", counter: "messages_lost" }),
-        generators: &[FaultGenerator::new(0, ClusterRequirement::Nodes(1), |draw| {
-            draw.set_random_probability("loss", 0.005, 0.3);
-        })],
+        probability: Some(ProbabilitySetting {
+            section: "network",
+            counter: "messages_lost",
+        }),
+        generators: &[FaultGenerator::new(
+            0,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.set_random_probability("loss", 0.005, 0.3);
+            },
+        )],
         ..COMMON
     },
     FaultKind {
         name: "corrupt",
-        probability: Some(ProbabilitySetting { section: "network", counter: "messages_corrupted" }),
-        generators: &[FaultGenerator::new(2, ClusterRequirement::Nodes(1), |draw| {
-            draw.set_random_probability("corrupt", 0.005, 0.1);
-        })],
+        probability: Some(ProbabilitySetting {
+            section: "network",
+            counter: "messages_corrupted",
+        }),
+        generators: &[FaultGenerator::new(
+            2,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.set_random_probability("corrupt", 0.005, 0.1);
+            },
+        )],
         ..COMMON
     },
     FaultKind {
         name: "reorder",
-        probability: Some(ProbabilitySetting { section: "network", counter: "messages_reordered" }),
-        generators: &[FaultGenerator::new(3, ClusterRequirement::Nodes(1), |draw| {
-            draw.set_random_probability("reorder", 0.01, 0.5).set_random_duration("reorder_by", 1.0, 500.0);
-        })],
+        probability: Some(ProbabilitySetting {
+            section: "network",
+            counter: "messages_reordered",
+        }),
+        generators: &[FaultGenerator::new(
+            3,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.set_random_probability("reorder", 0.01, 0.5)
+                    .set_random_duration("reorder_by", 1.0, 500.0);
+            },
+        )],
         ..COMMON
     },
     FaultKind {
         name: "burst_loss",
-        probability: Some(ProbabilitySetting { section: "network", counter: "messages_lost_in_bursts" }),
-        generators: &[FaultGenerator::new(4, ClusterRequirement::Nodes(1), |draw| {
-            draw.set_random_probability("burst_loss", 0.5, 1.0);
-            draw.set_random_duration("burst_every", 1_000.0, 20_000.0);
-            draw.set_random_duration("burst_lasts", 20.0, 2_000.0);
-        })],
+        probability: Some(ProbabilitySetting {
+            section: "network",
+            counter: "messages_lost_in_bursts",
+        }),
+        generators: &[FaultGenerator::new(
+            4,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.set_random_probability("burst_loss", 0.5, 1.0);
+                draw.set_random_duration("burst_every", 1_000.0, 20_000.0);
+                draw.set_random_duration("burst_lasts", 20.0, 2_000.0);
+            },
+        )],
         ..COMMON
     },
 ];
 
 const SELECTION: &[Key] = keys! {
-    /// Kind of message that the fault affects, as named in the trace. By default, the fault affects all kinds
-    /// of message.
+    /// Kind of message that the fault affects, as named in the trace. By default, the fault affects
+    /// all kinds of message.
     message = None, KeyKind::Name(ScenarioItem::Message);
-    /// Nodes that send the affected messages. This key accepts the same values as `target`. By default, the
-    /// fault affects messages from any node or client.
+    /// Nodes that send the affected messages. This key accepts the same values as `target`. By
+    /// default, the fault affects messages from any node or client.
     from = None, KeyKind::Target;
-    /// Nodes that receive the affected messages. This key accepts the same values as `target`. By default,
-    /// the fault affects messages to any node or client.
+    /// Nodes that receive the affected messages. This key accepts the same values as `target`. By
+    /// default, the fault affects messages to any node or client.
     to = None, KeyKind::Target;
-    /// With `nth = 3`, the fault skips the first two matching messages and affects the third. The fault does
-    /// not count messages that a partition blocks.
+    /// With `nth = 3`, the fault skips the first two matching messages and affects the third. The
+    /// fault does not count messages that a partition blocks.
     nth = 1, POSITION;
     /// Number of consecutive matching messages that the fault affects.
     count = 1, POSITION;
@@ -188,11 +250,22 @@ fn create_message_fault(effect: MessageEffect, table: &Settings) -> Action {
     };
     let [nth, count] = ["nth", "count"].map(|key| table.count(key).unwrap_or(1));
     let message = table.text("message");
-    let fault = MessageFault { message, from: node(&from), to: node(&to), nth, count, effect };
+    let fault = MessageFault {
+        message,
+        from: node(&from),
+        to: node(&to),
+        nth,
+        count,
+        effect,
+    };
     if (from.is_some(), to.is_some()) == (fault.from.is_some(), fault.to.is_some()) {
         return Action::Messages(fault);
     }
-    Action::TargetedMessages(TargetedMessageFault { from, to, ..fault.into() })
+    Action::TargetedMessages(TargetedMessageFault {
+        from,
+        to,
+        ..fault.into()
+    })
 }
 
 fn find_message_effect(action: &Action) -> Option<MessageEffect> {
@@ -205,5 +278,6 @@ fn find_message_effect(action: &Action) -> Option<MessageEffect> {
 
 fn add_random_message_fault(draw: &mut SettingsSampler<'_>) {
     draw.add_repeated_fault(100.0, 2_000.0);
-    draw.set_random_integer("nth", 1, 20).set_random_integer("count", 1, 50);
+    draw.set_random_integer("nth", 1, 20)
+        .set_random_integer("count", 1, 50);
 }

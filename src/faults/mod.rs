@@ -51,8 +51,9 @@ pub struct FaultKind {
     pub probability: Option<ProbabilitySetting>,
     /// If true, protocols must tolerate this kind of fault, unless they declare an exception.
     is_tolerated: bool,
-    /// If true, swarm testing injects this kind of fault only if the key `kinds` names it. Every new kind needs
-    /// this, because the seeds of existing swarm scenarios must produce the same runs.
+    /// If true, swarm testing injects this kind of fault only if the key `kinds` names it. Every
+    /// new kind needs this, because the seeds of existing swarm scenarios must produce the same
+    /// runs.
     is_opt_in: bool,
     generators: &'static [FaultGenerator],
 }
@@ -94,11 +95,23 @@ pub fn list_schedulable_fault_kinds() -> impl Iterator<Item = &'static FaultKind
 }
 
 const YEAR: SimDuration = SimDuration::from_secs(31_536_000);
-const ANY_TIME: KeyKind = KeyKind::Duration { min: SimDuration::ZERO, max: YEAR };
-const TIME: KeyKind = KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
-const ANY_TIME_OR_DISTRIBUTION: KeyKind = KeyKind::DurationOrLatency { min: SimDuration::ZERO, max: YEAR };
+const ANY_TIME: KeyKind = KeyKind::Duration {
+    min: SimDuration::ZERO,
+    max: YEAR,
+};
+const TIME: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ns(1),
+    max: YEAR,
+};
+const ANY_TIME_OR_DISTRIBUTION: KeyKind = KeyKind::DurationOrLatency {
+    min: SimDuration::ZERO,
+    max: YEAR,
+};
 /// If the value is a distribution, each occurrence of the fault uses a new random value.
-const PERIOD: KeyKind = KeyKind::DurationOrLatency { min: SimDuration::from_ns(1), max: YEAR };
+const PERIOD: KeyKind = KeyKind::DurationOrLatency {
+    min: SimDuration::from_ns(1),
+    max: YEAR,
+};
 
 pub const SECTION: Section = Section {
     name: "faults",
@@ -106,44 +119,49 @@ pub const SECTION: Section = Section {
     keys: keys! {
         /// Kind of fault, such as "crash".
         kind = None, KeyKind::Name(ScenarioItem::Fault);
-        /// Time of the first occurrence, counted from the start of the run. If only `every` is set, the fault
-        /// occurs for the first time after one interval. Without `at` and `every`, some kinds of fault occur
-        /// at the start of the run.
+        /// Time of the first occurrence, counted from the start of the run. If only `every` is set,
+        /// the fault occurs for the first time after one interval. Without `at` and `every`, some
+        /// kinds of fault occur at the start of the run.
         at = None, ANY_TIME;
-        /// Interval between occurrences. If the value is a distribution, each interval has a random length.
+        /// Interval between occurrences. If the value is a distribution, each interval has a random
+        /// length.
         every = None, PERIOD;
-        /// Critical moment of the protocol at which the fault occurs, such as "elected". The target "itself"
-        /// is the node that reaches the moment, and "peer" is the other node involved. The key `when` cannot
-        /// be combined with `at` or `every`.
+        /// Critical moment of the protocol at which the fault occurs, such as "elected". The target
+        /// "itself" is the node that reaches the moment, and "peer" is the other node involved. The
+        /// key `when` cannot be combined with `at` or `every`.
         when = None, KeyKind::MomentCondition;
         /// The fault occurs only before this time.
         until = None, TIME;
     },
 };
 
-const FOR: Key = Key::new("for", PERIOD, "Duration of the fault. A distribution gives random durations.");
+const FOR: Key = Key::new(
+    "for",
+    PERIOD,
+    "Duration of the fault. A distribution gives random durations.",
+);
 const OPTIONAL_FOR: Key = Key::new(
     "for",
     PERIOD,
-    "Duration of the fault. After this time, the simulator ends the fault. For example, it restarts the node \
-     or heals the partition. Without the key `for`, the fault does not end by itself. If the value is a \
-     distribution, each occurrence has a random duration.",
+    "Duration of the fault. After this time, the simulator ends the fault. For example, it \
+     restarts the node or heals the partition. Without the key `for`, the fault does not end by \
+     itself. If the value is a distribution, each occurrence has a random duration.",
 );
 const TARGET: Key = Key::new(
     "target",
     KeyKind::Target,
-    "Nodes that the fault hits: an id, a list, \"leader\", \"random\", `{ random = 2 }`, \"minority\", \
-     \"next\" or \"all\". With \"next\", each occurrence of the fault hits the next node. A place such as \
-     \"region:eu-west-1\", \"zone:eu-west-1/a\" or \"rack:eu-west-1/a/r1\" stands for all nodes in that \
-     place.",
+    "Nodes that the fault hits: an id, a list, \"leader\", \"random\", `{ random = 2 }`, \
+     \"minority\", \"next\" or \"all\". With \"next\", each occurrence of the fault hits the \
+     next node. A place such as \"region:eu-west-1\", \"zone:eu-west-1/a\" or \
+     \"rack:eu-west-1/a/r1\" stands for all nodes in that place.",
 );
 const MAX_DOWN: Key = Key::new(
     "max_down",
     KeyKind::Quota,
-    "Maximum number of nodes that are crashed, paused or fail-stopped at the same time. If the limit is \
-     reached, the fault skips further targets. With \"minority\", the limit is the highest number that \
-     leaves a majority available. If the target is a role, only nodes with this role count. By default, \
-     there is no limit.",
+    "Maximum number of nodes that are crashed, paused or fail-stopped at the same time. If the \
+     limit is reached, the fault skips further targets. With \"minority\", the limit is the \
+     highest number that leaves a majority available. If the target is a role, only nodes with \
+     this role count. By default, there is no limit.",
 );
 
 fn require_single_key<T>(
@@ -153,7 +171,9 @@ fn require_single_key<T>(
 ) -> Result<T, KeyProblem> {
     match (set.next(), set.next()) {
         (Some((_, value)), None) => Ok(value),
-        (Some((first, _)), Some((other, _))) => Err(KeyProblem::new(other, message).conflicting_with(first)),
+        (Some((first, _)), Some((other, _))) => {
+            Err(KeyProblem::new(other, message).conflicting_with(first))
+        }
         (None, _) => Err(KeyProblem::new(missing, message)),
     }
 }
@@ -178,7 +198,10 @@ pub struct ToleratedFaults {
 
 impl ToleratedFaults {
     pub const fn tolerated_by_default() -> Self {
-        let mut tolerated = ToleratedFaults { names: [""; 64], count: 0 };
+        let mut tolerated = ToleratedFaults {
+            names: [""; 64],
+            count: 0,
+        };
         let mut i = 0;
         while i < KINDS.len() {
             if KINDS[i].is_tolerated {
@@ -200,7 +223,10 @@ impl ToleratedFaults {
             }
             i += 1;
         }
-        assert!(self.count < before, "the protocol does not tolerate this fault, or there is no such fault");
+        assert!(
+            self.count < before,
+            "the protocol does not tolerate this fault, or there is no such fault"
+        );
         self
     }
 
@@ -234,7 +260,9 @@ mod tests {
             let value = match key.kind {
                 KeyKind::Target => SettingValue::Target(Target::All),
                 KeyKind::TargetPair => SettingValue::TargetPair([Target::Leader, Target::Random]),
-                KeyKind::OverlappingNodeGroups => SettingValue::NodeGroups(vec![nodes, vec![NodeId(1)]]),
+                KeyKind::OverlappingNodeGroups => {
+                    SettingValue::NodeGroups(vec![nodes, vec![NodeId(1)]])
+                }
                 KeyKind::Nodes if ["chain", "mesh"].contains(&name) => {
                     SettingValue::Nodes((0..5).map(NodeId).collect())
                 }
@@ -242,7 +270,9 @@ mod tests {
                 KeyKind::Name(_) => SettingValue::Text("any".to_owned()),
                 KeyKind::Count { min, .. } => SettingValue::Count(min),
                 KeyKind::Probability => SettingValue::Probability(Probability::ALWAYS),
-                KeyKind::DurationOrLatency { .. } => SettingValue::Latency(SimDuration::from_secs(1).into()),
+                KeyKind::DurationOrLatency { .. } => {
+                    SettingValue::Latency(SimDuration::from_secs(1).into())
+                }
                 KeyKind::Quota => SettingValue::Count(1),
                 _ => SettingValue::Duration(SimDuration::from_secs(1)),
             };
@@ -265,7 +295,11 @@ mod tests {
                 }
             }
             let all = kind.forms.concat();
-            assert!(kind.forms.len() == 1 || parse_fault(kind, &all).is_err(), "{} {all:?}", kind.name);
+            assert!(
+                kind.forms.len() == 1 || parse_fault(kind, &all).is_err(),
+                "{} {all:?}",
+                kind.name
+            );
         }
     }
 }

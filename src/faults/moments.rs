@@ -3,7 +3,8 @@
 use super::swarm::SettingsSampler;
 use super::{ANY_TIME, ANY_TIME_OR_DISTRIBUTION, Fault};
 use crate::base::keys::{
-    AdminArguments, Key, KeyKind, Moment, MomentCondition, ScenarioItem, SettingValue, Settings, Target, keys,
+    AdminArguments, Key, KeyKind, Moment, MomentCondition, ScenarioItem, SettingValue, Settings,
+    Target, keys,
 };
 use crate::base::{Latency, NodeId, Probability, SimDuration, SimTime};
 
@@ -16,10 +17,13 @@ pub struct FaultTrigger {
 }
 
 impl FaultTrigger {
-    /// Returns the trigger of a fault that will be appended to `schedule`. Faults without the key `when` have
-    /// no trigger.
+    /// Returns the trigger of a fault that will be appended to `schedule`. Faults without the key
+    /// `when` have no trigger.
     pub fn from_settings(schedule: &[Fault], settings: &Settings) -> Option<Self> {
-        Some(FaultTrigger { fault: schedule.len() as u32, condition: settings.moment("when")? })
+        Some(FaultTrigger {
+            fault: schedule.len() as u32,
+            condition: settings.moment("when")?,
+        })
     }
 }
 
@@ -28,19 +32,19 @@ pub const MOMENT_CONDITION: &[Key] = keys! {
     moment = None, KeyKind::Name(ScenarioItem::Moment);
     /// Moments before this time do not count.
     since = None, ANY_TIME;
-    /// With `nth = 2`, the fault occurs only when the cluster reaches the moment for the second time. By
-    /// default, the fault occurs every time. If a node reaches the moment again within a millisecond, the
-    /// moment does not count again.
+    /// With `nth = 2`, the fault occurs only when the cluster reaches the moment for the second
+    /// time. By default, the fault occurs every time. If a node reaches the moment again within a
+    /// millisecond, the moment does not count again.
     nth = None, KeyKind::count(1..=u64::MAX, "times");
-    /// Delay between the moment and the fault. By default, the fault occurs immediately, before the node
-    /// handles another event.
+    /// Delay between the moment and the fault. By default, the fault occurs immediately, before the
+    /// node handles another event.
     after = None, ANY_TIME_OR_DISTRIBUTION;
     /// Probability that the fault occurs. The default is 1.
     chance = None, KeyKind::Probability;
 };
 
-/// Swarm testing injects the faults of a combination at the same moment. A combination with a higher weight
-/// is more likely.
+/// Swarm testing injects the faults of a combination at the same moment. A combination with a
+/// higher weight is more likely.
 const WEIGHTED_COMBINATIONS: &[(usize, &[&str])] = &[
     (2, &["crash"]),
     (3, &["partition"]),
@@ -63,7 +67,10 @@ const MAX_COMBINATIONS: u64 = 8;
 const MAX_COMBINATIONS_AT_FORK: u64 = 2;
 const MAX_COMBINATIONS_AFTER_FORK: u64 = 3;
 
-pub(super) fn add_faults_at_critical_moments(draw: &mut SettingsSampler<'_>, can_use: impl Fn(&str) -> bool) {
+pub(super) fn add_faults_at_critical_moments(
+    draw: &mut SettingsSampler<'_>,
+    can_use: impl Fn(&str) -> bool,
+) {
     let usable = list_usable_combinations(draw, can_use);
     if !draw.swarm.moments.is_empty() && !usable.is_empty() {
         for _ in 0..=draw.random_below(MAX_COMBINATIONS) {
@@ -73,20 +80,28 @@ pub(super) fn add_faults_at_critical_moments(draw: &mut SettingsSampler<'_>, can
     }
 }
 
-/// Adds faults at the fork itself, and at later moments. The earlier faults of the run continue. Returns the
-/// time at which all faults should end.
+/// Adds faults at the fork itself, and at later moments. The earlier faults of the run continue.
+/// Returns the time at which all faults should end.
 pub(super) fn add_faults_of_fork(
     draw: &mut SettingsSampler<'_>,
     at: SimTime,
     can_use: impl Fn(&str) -> bool,
 ) -> SimTime {
     let usable = list_usable_combinations(draw, can_use);
-    let at_fork = MomentCondition { since: at, nth: Some(1), ..MomentCondition::new(Moment::FORK.name) };
+    let at_fork = MomentCondition {
+        since: at,
+        nth: Some(1),
+        ..MomentCondition::new(Moment::FORK.name)
+    };
     if !usable.is_empty() {
         for _ in 0..draw.random_below(MAX_COMBINATIONS_AT_FORK + 1) {
             add_combination(draw, &usable, &at_fork);
         }
-        let max_later = if draw.swarm.moments.is_empty() { 0 } else { MAX_COMBINATIONS_AFTER_FORK };
+        let max_later = if draw.swarm.moments.is_empty() {
+            0
+        } else {
+            MAX_COMBINATIONS_AFTER_FORK
+        };
         for _ in 0..draw.random_below(max_later + 1) {
             let condition = choose_moment_condition(draw, at);
             add_combination(draw, &usable, &condition);
@@ -106,8 +121,12 @@ fn list_usable_combinations(
         "restart" => can_use("crash"),
         kind => can_use(kind),
     };
-    let usable = WEIGHTED_COMBINATIONS.iter().filter(|(_, kinds)| kinds.iter().all(can_use));
-    usable.flat_map(|&(weight, kinds)| vec![kinds; weight]).collect()
+    let usable = WEIGHTED_COMBINATIONS
+        .iter()
+        .filter(|(_, kinds)| kinds.iter().all(can_use));
+    usable
+        .flat_map(|&(weight, kinds)| vec![kinds; weight])
+        .collect()
 }
 
 fn choose_moment_condition(draw: &mut SettingsSampler<'_>, since: SimTime) -> MomentCondition {
@@ -115,21 +134,45 @@ fn choose_moment_condition(draw: &mut SettingsSampler<'_>, since: SimTime) -> Mo
     let count = moments.len() as u64;
     let moment = moments[draw.random_below(count).min(draw.random_below(count)) as usize];
     // A forked run is short, so a later occurrence of the moment may never come.
-    let (nth_odds, max_nth) = if since == SimTime::ZERO { (4, 6) } else { (2, 2) };
+    let (nth_odds, max_nth) = if since == SimTime::ZERO {
+        (4, 6)
+    } else {
+        (2, 2)
+    };
     let nth = (draw.random_below(nth_odds) == 0).then(|| draw.random_below(max_nth) + 1);
-    let chance = if nth.is_some() { 1.0 } else { draw.sample_log_uniform(0.1, 1.0) };
+    let chance = if nth.is_some() {
+        1.0
+    } else {
+        draw.sample_log_uniform(0.1, 1.0)
+    };
     let chance = Probability::new(chance).unwrap_or(Probability::ALWAYS);
-    MomentCondition { nth, chance, since, ..MomentCondition::new(moment) }
+    MomentCondition {
+        nth,
+        chance,
+        since,
+        ..MomentCondition::new(moment)
+    }
 }
 
-fn add_combination(draw: &mut SettingsSampler<'_>, usable: &[&[&'static str]], when: &MomentCondition) {
+fn add_combination(
+    draw: &mut SettingsSampler<'_>,
+    usable: &[&[&'static str]],
+    when: &MomentCondition,
+) {
     for kind in usable[draw.random_below(usable.len() as u64) as usize] {
         let after = match draw.random_below(3) {
-            0 => Latency::Exponential { min: SimDuration::ZERO, mean: draw.sample_duration(0.1, 200.0) },
+            0 => Latency::Exponential {
+                min: SimDuration::ZERO,
+                mean: draw.sample_duration(0.1, 200.0),
+            },
             _ => Latency::ZERO,
         };
-        let condition = MomentCondition { after, ..when.clone() };
-        draw.add_fault_table(kind).set_toml_key("when", SettingValue::Moment(condition));
+        let condition = MomentCondition {
+            after,
+            ..when.clone()
+        };
+        draw.add_fault_table(kind)
+            .set_toml_key("when", SettingValue::Moment(condition));
         set_random_fault_parameters(draw, kind);
     }
 }
@@ -140,17 +183,24 @@ fn set_random_fault_parameters(draw: &mut SettingsSampler<'_>, kind: &str) {
     let other = Some(choose_target_at_critical_moment(draw)).filter(|other| *other != target);
     let other = other.unwrap_or(Target::Random);
     match kind {
-        "crash" => draw.set_target("target", target).set_random_fault_duration(0.5, 3_000.0),
-        "pause" | "stall_disk" => draw.set_target("target", target).set_random_fault_duration(10.0, 2_000.0),
+        "crash" => draw
+            .set_target("target", target)
+            .set_random_fault_duration(0.5, 3_000.0),
+        "pause" | "stall_disk" => draw
+            .set_target("target", target)
+            .set_random_fault_duration(10.0, 2_000.0),
         "heal" => draw,
         "restart" => draw.set_target("target", Target::All),
         "slow_link" => {
             let end = if draw.flip_coin() { "from" } else { "to" };
-            draw.set_target(end, target).set_random_duration("by", 1.0, 1_000.0);
+            draw.set_target(end, target)
+                .set_random_duration("by", 1.0, 1_000.0);
             draw.set_random_fault_duration(50.0, 2_000.0)
         }
         // A late message can belong to an earlier term.
-        "delay" => draw.choose_affected_messages(target, other).set_random_duration("by", 50.0, 5_000.0),
+        "delay" => draw
+            .choose_affected_messages(target, other)
+            .set_random_duration("by", 50.0, 5_000.0),
         "drop" => draw.choose_affected_messages(target, other),
         "admin" => {
             let commands = draw.swarm.commands;
@@ -160,7 +210,8 @@ fn set_random_fault_parameters(draw: &mut SettingsSampler<'_>, kind: &str) {
             if matches!(command.nodes, AdminArguments::UpTo(_)) && draw.random_below(3) == 0 {
                 text += &format!(" {}", draw.random_below(u64::from(draw.swarm.nodes)));
             }
-            draw.set_toml_key("command", SettingValue::Text(text)).set_target("target", target)
+            draw.set_toml_key("command", SettingValue::Text(text))
+                .set_target("target", target)
         }
         _ => draw.set_random_partition(target, other),
     };
@@ -178,7 +229,8 @@ fn choose_target_at_critical_moment(draw: &mut SettingsSampler<'_>) -> Target {
 }
 
 impl SettingsSampler<'_> {
-    /// The loss of one kind of message, such as a heartbeat, can mislead a node that is otherwise connected.
+    /// The loss of one kind of message, such as a heartbeat, can mislead a node that is otherwise
+    /// connected.
     fn choose_affected_messages(&mut self, from: Target, to: Target) -> &mut Self {
         let kinds = self.swarm.message_kinds;
         if !kinds.is_empty() && self.random_below(4) > 0 {
@@ -187,7 +239,8 @@ impl SettingsSampler<'_> {
         }
         self.set_random_integer("count", 1, 200);
         match self.random_below(4) {
-            // Clients send some kinds of message, so the fault does not always select a node as sender.
+            // Clients send some kinds of message, so the fault does not always select a node as
+            // sender.
             0 => self.set_target("to", from),
             1 => self.set_target("from", from).set_target("to", to),
             _ => self.set_target("from", from),
@@ -198,11 +251,17 @@ impl SettingsSampler<'_> {
         self.set_random_fault_duration(20.0, 2_000.0);
         match self.random_below(8) {
             0 | 6 | 7 => self.set_target("isolate", target),
-            1 => self.set_target("one_way_from", target).set_target("one_way_to", other),
+            1 => self
+                .set_target("one_way_from", target)
+                .set_target("one_way_to", other),
             2 => self.set_toml_key("between", SettingValue::TargetPair([target, other])),
-            3 => self.set_toml_key("between", SettingValue::TargetPair([Target::Leader, Target::Random])),
+            3 => self.set_toml_key(
+                "between",
+                SettingValue::TargetPair([Target::Leader, Target::Random]),
+            ),
             _ => {
-                // In half of the partitions, some nodes are in neither group and stay connected to both.
+                // In half of the partitions, some nodes are in neither group and stay connected to
+                // both.
                 let choices = if self.flip_coin() { 2 } else { 3 };
                 let mut groups = vec![Vec::new(); choices];
                 for node in (0..self.swarm.nodes).map(NodeId) {

@@ -1,7 +1,9 @@
 //! Faults of whole nodes: crashes, restarts, pauses, lost disks, slow nodes, and admin commands.
 
 use super::swarm::{ClusterRequirement, FaultGenerator};
-use super::{Action, COMMON, FOR, FaultKind, MAX_DOWN, OPTIONAL_FOR, PERIOD, TARGET, TIME, parse_target};
+use super::{
+    Action, COMMON, FOR, FaultKind, MAX_DOWN, OPTIONAL_FOR, PERIOD, TARGET, TIME, parse_target,
+};
 use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, ScenarioItem, SettingValue, Settings, Target, keys};
 
@@ -16,24 +18,35 @@ pub(super) const KINDS: &[FaultKind] = &[
         counter: Some("crashes"),
         generators: &[
             FaultGenerator::new(12, ClusterRequirement::Nodes(1), |draw| {
-                draw.add_repeated_fault(100.0, 5_000.0).set_random_target("target");
-                draw.set_random_fault_duration(1.0, 3_000.0).limit_unavailable_nodes();
+                draw.add_repeated_fault(100.0, 5_000.0)
+                    .set_random_target("target");
+                draw.set_random_fault_duration(1.0, 3_000.0)
+                    .limit_unavailable_nodes();
             }),
             FaultGenerator::new(13, ClusterRequirement::Nodes(1), |draw| {
                 // If all nodes crash at once, every copy of an unsynced write can be lost.
-                draw.add_repeated_fault(1_000.0, 10_000.0).set_target("target", Target::All);
+                draw.add_repeated_fault(1_000.0, 10_000.0)
+                    .set_target("target", Target::All);
                 draw.set_random_fault_duration(1.0, 1_000.0);
             }),
             FaultGenerator::new(30, ClusterRequirement::Nodes(1), |draw| {
                 // Fast restarts expose protocols that do not persist a vote or promise.
                 draw.add_repeated_fault(10.0, 500.0);
                 let several = draw.swarm.nodes > 2 && draw.random_below(3) == 0;
-                draw.set_target("target", if several { Target::Minority } else { Target::Random });
+                draw.set_target(
+                    "target",
+                    if several {
+                        Target::Minority
+                    } else {
+                        Target::Random
+                    },
+                );
                 draw.set_random_fault_duration(0.5, 20.0);
             }),
             FaultGenerator::new(31, ClusterRequirement::Nodes(1), |draw| {
                 // Each new leader must preserve the committed operations of the crashed leader.
-                draw.add_repeated_fault(30.0, 1_000.0).set_target("target", Target::Leader);
+                draw.add_repeated_fault(30.0, 1_000.0)
+                    .set_target("target", Target::Leader);
                 draw.set_random_fault_duration(1.0, 1_000.0);
             }),
         ],
@@ -43,9 +56,9 @@ pub(super) const KINDS: &[FaultKind] = &[
         name: "restart",
         doc: "Starts a crashed node.",
         keys: keys! {
-            /// Nodes to start if they are down: an id, a list, "random", `{ random = 2 }`, "minority",
-            /// "next", "all" or a place. Random nodes are selected from all nodes, not only from the crashed
-            /// nodes.
+            /// Nodes to start if they are down: an id, a list, "random", `{ random = 2 }`,
+            /// "minority", "next", "all" or a place. Random nodes are selected from all nodes, not
+            /// only from the crashed nodes.
             target = None, KeyKind::Target;
         },
         forms: &[&["target"]],
@@ -62,10 +75,16 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, Action::Pause(_)),
         parse: Some(|table| Ok(Action::Pause(parse_target(table)))),
         counter: Some("pauses"),
-        generators: &[FaultGenerator::new(16, ClusterRequirement::Nodes(1), |draw| {
-            draw.add_repeated_fault(200.0, 5_000.0).set_random_target("target");
-            draw.set_random_fault_duration(10.0, 3_000.0).limit_unavailable_nodes();
-        })],
+        generators: &[FaultGenerator::new(
+            16,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.add_repeated_fault(200.0, 5_000.0)
+                    .set_random_target("target");
+                draw.set_random_fault_duration(10.0, 3_000.0)
+                    .limit_unavailable_nodes();
+            },
+        )],
         ..COMMON
     },
     FaultKind {
@@ -77,14 +96,25 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, Action::CrashLoop { .. }),
         parse: Some(|table| {
             let times = table.count("times").unwrap_or(3);
-            Ok(Action::CrashLoop { target: parse_target(table), times, up: parse_uptime(table) })
+            Ok(Action::CrashLoop {
+                target: parse_target(table),
+                times,
+                up: parse_uptime(table),
+            })
         }),
         counter: Some("crashes_in_loops"),
-        generators: &[FaultGenerator::new(14, ClusterRequirement::Nodes(1), |draw| {
-            draw.add_repeated_fault(1_000.0, 10_000.0).set_random_target("target");
-            draw.set_random_integer("times", 2, 30).set_random_duration("up", 1.0, 500.0);
-            draw.set_random_fault_duration(1.0, 500.0).limit_unavailable_nodes();
-        })],
+        generators: &[FaultGenerator::new(
+            14,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.add_repeated_fault(1_000.0, 10_000.0)
+                    .set_random_target("target");
+                draw.set_random_integer("times", 2, 30)
+                    .set_random_duration("up", 1.0, 500.0);
+                draw.set_random_fault_duration(1.0, 500.0)
+                    .limit_unavailable_nodes();
+            },
+        )],
         ..COMMON
     },
     FaultKind {
@@ -95,13 +125,21 @@ pub(super) const KINDS: &[FaultKind] = &[
         forms: &[&["for"]],
         matches: |action| matches!(action, Action::RollingRestart { .. }),
         parse: Some(|table| {
-            Ok(Action::RollingRestart { target: parse_target(table), up: parse_uptime(table) })
+            Ok(Action::RollingRestart {
+                target: parse_target(table),
+                up: parse_uptime(table),
+            })
         }),
         counter: Some("crashes_in_turn"),
-        generators: &[FaultGenerator::new(15, ClusterRequirement::Nodes(1), |draw| {
-            draw.add_repeated_fault(1_000.0, 10_000.0).set_random_duration("up", 1.0, 1_000.0);
-            draw.set_random_fault_duration(1.0, 1_000.0);
-        })],
+        generators: &[FaultGenerator::new(
+            15,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.add_repeated_fault(1_000.0, 10_000.0)
+                    .set_random_duration("up", 1.0, 1_000.0);
+                draw.set_random_fault_duration(1.0, 1_000.0);
+            },
+        )],
         ..COMMON
     },
     FaultKind {
@@ -113,10 +151,15 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, Action::Replace(_)),
         parse: Some(|table| Ok(Action::Replace(parse_target(table)))),
         counter: Some("disks_lost"),
-        generators: &[FaultGenerator::new(18, ClusterRequirement::Nodes(3), |draw| {
-            draw.add_repeated_fault(2_000.0, 10_000.0).set_target("target", Target::Random);
-            draw.set_random_fault_duration(1.0, 2_000.0);
-        })],
+        generators: &[FaultGenerator::new(
+            18,
+            ClusterRequirement::Nodes(3),
+            |draw| {
+                draw.add_repeated_fault(2_000.0, 10_000.0)
+                    .set_target("target", Target::Random);
+                draw.set_random_fault_duration(1.0, 2_000.0);
+            },
+        )],
         ..COMMON
     },
     FaultKind {
@@ -128,18 +171,28 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, Action::SlowNode { .. }),
         parse: Some(|table| {
             let service_time = table.duration("service_time").unwrap_or_default();
-            Ok(Action::SlowNode { target: parse_target(table), service_time })
+            Ok(Action::SlowNode {
+                target: parse_target(table),
+                service_time,
+            })
         }),
         counter: Some("deliveries_slowed"),
-        generators: &[FaultGenerator::new(17, ClusterRequirement::Nodes(1), |draw| {
-            draw.add_repeated_fault(500.0, 5_000.0).set_random_target("target");
-            draw.set_random_duration("service_time", 0.1, 50.0).set_random_fault_duration(50.0, 3_000.0);
-        })],
+        generators: &[FaultGenerator::new(
+            17,
+            ClusterRequirement::Nodes(1),
+            |draw| {
+                draw.add_repeated_fault(500.0, 5_000.0)
+                    .set_random_target("target");
+                draw.set_random_duration("service_time", 0.1, 50.0)
+                    .set_random_fault_duration(50.0, 3_000.0);
+            },
+        )],
         ..COMMON
     },
 ];
 
-/// The fault `admin` has no counter, because the effect of an admin command depends on the protocol.
+/// The fault `admin` has no counter, because the effect of an admin command depends on the
+/// protocol.
 pub(super) const ADMIN: FaultKind = FaultKind {
     name: "admin",
     doc: "Sends an admin command of the protocol to a node.",
@@ -148,32 +201,53 @@ pub(super) const ADMIN: FaultKind = FaultKind {
     matches: |action| matches!(action, Action::Admin { .. }),
     parse: Some(|table| {
         let command = table.text("command").unwrap_or_default();
-        Ok(Action::Admin { command, target: parse_target(table) })
+        Ok(Action::Admin {
+            command,
+            target: parse_target(table),
+        })
     }),
-    generators: &[FaultGenerator::new(19, ClusterRequirement::AdminCommands, |draw| {
-        for command in draw.swarm.commands {
-            let name = SettingValue::Text(command.name.to_owned());
-            draw.add_repeated_fault(60.0, 2_000.0).set_toml_key("command", name);
-            // Most admin commands have an effect only on the leader.
-            match draw.random_below(3) {
-                0 => draw.set_random_target("target"),
-                _ => draw.set_target("target", Target::Leader),
-            };
-        }
-    })],
+    generators: &[FaultGenerator::new(
+        19,
+        ClusterRequirement::AdminCommands,
+        |draw| {
+            for command in draw.swarm.commands {
+                let name = SettingValue::Text(command.name.to_owned());
+                draw.add_repeated_fault(60.0, 2_000.0)
+                    .set_toml_key("command", name);
+                // Most admin commands have an effect only on the leader.
+                match draw.random_below(3) {
+                    0 => draw.set_random_target("target"),
+                    _ => draw.set_target("target", Target::Leader),
+                };
+            }
+        },
+    )],
     ..COMMON
 };
 
-const TIMES: Key =
-    Key::new("times", KeyKind::count(1..=1_000_000, "crashes"), "Number of crashes.").with_default("3");
-const DOWN_FOR: Key = Key::new("for", PERIOD, "Time that a node stays down after each crash.");
-const UP: Key = Key::new("up", TIME, "Time from a restart to the next crash.").with_default("\"1s\"");
+const TIMES: Key = Key::new(
+    "times",
+    KeyKind::count(1..=1_000_000, "crashes"),
+    "Number of crashes.",
+)
+.with_default("3");
+const DOWN_FOR: Key = Key::new(
+    "for",
+    PERIOD,
+    "Time that a node stays down after each crash.",
+);
+const UP: Key =
+    Key::new("up", TIME, "Time from a restart to the next crash.").with_default("\"1s\"");
 const REPLACED_AFTER: Key = Key::new(
     "for",
     PERIOD,
     "Time until the node starts with the empty disk. By default, the node starts immediately.",
 );
-const SERVICE_TIME: Key = Key::new("service_time", TIME, "Time added to each event that the node handles.");
+const SERVICE_TIME: Key = Key::new(
+    "service_time",
+    TIME,
+    "Time added to each event that the node handles.",
+);
 const COMMAND: Key = Key::new(
     "command",
     KeyKind::Name(ScenarioItem::Command),

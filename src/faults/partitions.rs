@@ -8,10 +8,12 @@ use crate::base::{NodeId, Probability};
 use crate::concat_slices;
 use crate::network::Shape;
 
-/// [`PartialPartition`](crate::network::PartialPartition) explains `Star`, `Ring`, `Chain` and `Mesh`.
+/// [`PartialPartition`](crate::network::PartialPartition) explains `Star`, `Ring`, `Chain` and
+/// `Mesh`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PartitionShape {
-    /// Blocks the links between nodes that have no group in common. A node without a group keeps all its links.
+    /// Blocks the links between nodes that have no group in common. A node without a group keeps
+    /// all its links.
     Groups(Vec<Vec<NodeId>>),
     /// Blocks messages from the first target to the second target.
     OneWay(Target, Target),
@@ -70,7 +72,8 @@ pub(super) const KINDS: &[FaultKind] = &[
             FaultGenerator::new(11, ClusterRequirement::Nodes(2), |draw| {
                 // Some seeds have two partition faults, which may overlap in time.
                 for _ in 0..=draw.random_below(2) {
-                    draw.add_repeated_fault(150.0, 3_000.0).set_random_fault_duration(20.0, 3_000.0);
+                    draw.add_repeated_fault(150.0, 3_000.0)
+                        .set_random_fault_duration(20.0, 3_000.0);
                     choose_random_partition(draw);
                 }
             }),
@@ -91,56 +94,71 @@ pub(super) const KINDS: &[FaultKind] = &[
 const PARTITION_KEYS: &[Key] = concat_slices![
     keys! {
         /// Groups of nodes that can communicate only within their group. Groups can overlap: with
-        /// [[0, 1, 2], [2, 3, 4]], node 2 reaches all nodes. A node that belongs to no group keeps all its links.
+        /// [[0, 1, 2], [2, 3, 4]], node 2 reaches all nodes. A node that belongs to no group keeps
+        /// all its links.
         groups = None, KeyKind::OverlappingNodeGroups;
-        /// A group of nodes that the partition separates from all other nodes. If a place such as "region:eu-west-1" is
-        /// isolated, its clients can reach only the nodes inside. All other clients can reach only the nodes
-        /// outside.
+        /// A group of nodes that the partition separates from all other nodes. If a place such as
+        /// "region:eu-west-1" is isolated, its clients can reach only the nodes inside. All other
+        /// clients can reach only the nodes outside.
         isolate = None, KeyKind::Target;
-        /// Nodes that cannot send messages to the nodes in `one_way_to`. Messages in the opposite direction
-        /// still arrive.
+        /// Nodes that cannot send messages to the nodes in `one_way_to`. Messages in the opposite
+        /// direction still arrive.
         one_way_from = None, KeyKind::Target;
         /// Nodes that receive no messages from the nodes in `one_way_from`.
         one_way_to = None, KeyKind::Target;
-        /// Two targets that cannot communicate with each other, such as ["leader", "random"]. All other links
-        /// stay open. If both targets are places, clients in one place cannot reach nodes in the other place.
+        /// Two targets that cannot communicate with each other, such as ["leader", "random"]. All
+        /// other links stay open. If both targets are places, clients in one place cannot reach
+        /// nodes in the other place.
         between = None, KeyKind::TargetPair;
-        /// Node that stays connected to both halves of a split cluster. The halves contain the remaining
-        /// nodes in order of node id.
+        /// Node that stays connected to both halves of a split cluster. The halves contain the
+        /// remaining nodes in order of node id.
         bridge = None, KeyKind::Target;
-        /// Node that stays connected to all other nodes. The links between the other nodes are blocked.
+        /// Node that stays connected to all other nodes. The links between the other nodes are
+        /// blocked.
         star = None, KeyKind::Target;
-        /// Nodes that form a ring, in the order of the list. With "all", the nodes are in order of id. Each
-        /// node in the ring receives messages from a different majority of these nodes.
+        /// Nodes that form a ring, in the order of the list. With "all", the nodes are in order of
+        /// id. Each node in the ring receives messages from a different majority of these nodes.
         ring = None, KeyKind::Target;
-        /// Nodes that form a chain. Each node in the chain can communicate with its neighbours in the list,
-        /// but with no other node of the list.
+        /// Nodes that form a chain. Each node in the chain can communicate with its neighbours in
+        /// the list, but with no other node of the list.
         chain = None, KeyKind::Nodes;
-        /// List of five nodes that are only partly connected. The first three nodes can communicate with each
-        /// other. The fourth node can communicate only with the second node, and the fifth node only with the
-        /// third.
+        /// List of five nodes that are only partly connected. The first three nodes can communicate
+        /// with each other. The fourth node can communicate only with the second node, and the
+        /// fifth node only with the third.
         mesh = None, KeyKind::Nodes;
-        /// Probability that the partition blocks the messages from one node to another. Each occurrence of
-        /// the fault selects the blocked links at random.
+        /// Probability that the partition blocks the messages from one node to another. Each
+        /// occurrence of the fault selects the blocked links at random.
         random = None, KeyKind::Probability;
     },
     &[OPTIONAL_FOR],
 ];
 
 fn parse_partition_shape(table: &Settings) -> Result<PartitionShape, KeyProblem> {
-    const ONE: &str = "a partition needs exactly one of `groups`, `isolate`, `one_way_from` with `one_way_to`, \
-        `between`, `bridge`, `star`, `ring`, `chain`, `mesh` or `random`";
+    const ONE: &str = "a partition needs exactly one of `groups`, `isolate`, `one_way_from` with \
+         `one_way_to`, `between`, `bridge`, `star`, `ring`, `chain`, `mesh` or `random`";
     let one_way = match (table.target("one_way_from"), table.target("one_way_to")) {
         (Some(from), Some(to)) => Some(PartitionShape::OneWay(from, to)),
         (None, None) => None,
-        (Some(_), None) => return Err(KeyProblem::new("one_way_from", "`one_way_from` needs `one_way_to`")),
-        (None, Some(_)) => return Err(KeyProblem::new("one_way_to", "`one_way_to` needs `one_way_from`")),
+        (Some(_), None) => {
+            return Err(KeyProblem::new(
+                "one_way_from",
+                "`one_way_from` needs `one_way_to`",
+            ));
+        }
+        (None, Some(_)) => {
+            return Err(KeyProblem::new(
+                "one_way_to",
+                "`one_way_to` needs `one_way_from`",
+            ));
+        }
     };
     let shapes = [
         table.node_groups("groups").map(PartitionShape::Groups),
         table.target("isolate").map(PartitionShape::Isolate),
         one_way,
-        table.target_pair("between").map(|[one, other]| PartitionShape::Between(one, other)),
+        table
+            .target_pair("between")
+            .map(|[one, other]| PartitionShape::Between(one, other)),
         table.target("bridge").map(PartitionShape::Bridge),
         table.target("star").map(PartitionShape::Star),
         table.target("ring").map(PartitionShape::Ring),
@@ -148,19 +166,27 @@ fn parse_partition_shape(table: &Settings) -> Result<PartitionShape, KeyProblem>
         table.nodes("mesh").map(PartitionShape::Mesh),
         table.probability("random").map(PartitionShape::Random),
     ];
-    let set = shapes.into_iter().flatten().map(|shape| (shape.toml_key(), shape));
+    let set = shapes
+        .into_iter()
+        .flatten()
+        .map(|shape| (shape.toml_key(), shape));
     match require_single_key(set, "isolate", ONE)? {
-        PartitionShape::Chain(order) if order.len() < 3 => {
-            Err(KeyProblem::new("chain", "a chain needs at least three nodes"))
-        }
-        PartitionShape::Mesh(order) if order.len() != 5 => {
-            Err(KeyProblem::new("mesh", format!("`mesh` needs five nodes, found {}", order.len())))
-        }
+        PartitionShape::Chain(order) if order.len() < 3 => Err(KeyProblem::new(
+            "chain",
+            "a chain needs at least three nodes",
+        )),
+        PartitionShape::Mesh(order) if order.len() != 5 => Err(KeyProblem::new(
+            "mesh",
+            format!("`mesh` needs five nodes, found {}", order.len()),
+        )),
         shape => Ok(shape),
     }
 }
 
-pub(super) fn explain_ineffective_partition(shape: &PartitionShape, nodes: u32) -> Option<KeyProblem> {
+pub(super) fn explain_ineffective_partition(
+    shape: &PartitionShape,
+    nodes: u32,
+) -> Option<KeyProblem> {
     let lacks_others = |target: &Target| match target {
         Target::Nodes(selected) => nodes.saturating_sub(selected.len() as u32) < 2,
         Target::All => true,
@@ -170,19 +196,27 @@ pub(super) fn explain_ineffective_partition(shape: &PartitionShape, nodes: u32) 
         Target::All => true,
         Target::Nodes(selected) => selected.len() == nodes as usize,
         Target::Some(count) => *count >= nodes,
-        // Even if a region contains all nodes, a partition can separate the region from the clients.
+        // Even if a region contains all nodes, a partition can separate the region from the
+        // clients.
         _ => false,
     };
     let message = match shape {
         PartitionShape::Isolate(target) if nodes == 1 || selects_all(target) => {
-            let problem = KeyProblem::new("isolate", "this isolates every node: no other node is left");
-            return Some(if nodes == 1 { problem.conflicting_with("nodes") } else { problem });
+            let problem =
+                KeyProblem::new("isolate", "this isolates every node: no other node is left");
+            return Some(if nodes == 1 {
+                problem.conflicting_with("nodes")
+            } else {
+                problem
+            });
         }
         PartitionShape::OneWay(from, to) if selects_no_link(Some(from), Some(to)) => {
             let message = "this blocks no link: all its nodes are in `one_way_from`";
             return Some(KeyProblem::new("one_way_to", message).conflicting_with("one_way_from"));
         }
-        PartitionShape::Between(one, other) if nodes == 1 || selects_no_link(Some(one), Some(other)) => {
+        PartitionShape::Between(one, other)
+            if nodes == 1 || selects_no_link(Some(one), Some(other)) =>
+        {
             "this blocks no link"
         }
         PartitionShape::Groups(groups) if Shape::create_group_partition(groups).is_none() => {
@@ -191,10 +225,16 @@ pub(super) fn explain_ineffective_partition(shape: &PartitionShape, nodes: u32) 
                 "this blocks no link: any two nodes have a group in common",
             ));
         }
-        PartitionShape::Bridge(target) if lacks_others(target) => "a bridge needs at least two other nodes",
-        PartitionShape::Star(target) if lacks_others(target) => "a star needs at least two other nodes",
+        PartitionShape::Bridge(target) if lacks_others(target) => {
+            "a bridge needs at least two other nodes"
+        }
+        PartitionShape::Star(target) if lacks_others(target) => {
+            "a star needs at least two other nodes"
+        }
         PartitionShape::Ring(Target::All) if nodes < 3 => "a ring needs at least three nodes",
-        PartitionShape::Ring(Target::Nodes(order)) if order.len() < 3 => "a ring needs at least three nodes",
+        PartitionShape::Ring(Target::Nodes(order)) if order.len() < 3 => {
+            "a ring needs at least three nodes"
+        }
         PartitionShape::Ring(Target::All | Target::Nodes(_)) => return None,
         PartitionShape::Ring(_) => "expected \"all\" or a list of nodes",
         PartitionShape::Random(chance) if chance.is_zero() || nodes == 1 => "this blocks no link",
@@ -205,29 +245,39 @@ pub(super) fn explain_ineffective_partition(shape: &PartitionShape, nodes: u32) 
 
 fn choose_random_partition(draw: &mut SettingsSampler<'_>) {
     let nodes = draw.swarm.nodes;
-    // Partitions 6 to 10 need at least three nodes. Partition 11 is a mesh and needs exactly five nodes.
+    // Partitions 6 to 10 need at least three nodes. Partition 11 is a mesh and needs exactly five
+    // nodes.
     let partial = u64::from(nodes >= 3) * 5 + u64::from(nodes == 5);
     match draw.random_below(6 + partial) {
         0 | 1 => draw.set_target("isolate", Target::Leader),
         2 => draw.set_target("isolate", Target::Random),
         3 if nodes > 2 => draw.set_target("isolate", Target::Minority),
-        3 | 4 => draw.set_target("one_way_from", Target::Random).set_target("one_way_to", Target::All),
+        3 | 4 => draw
+            .set_target("one_way_from", Target::Random)
+            .set_target("one_way_to", Target::All),
         5 => draw.set_random_probability("random", 0.3, 1.0),
         6 => draw.set_target("bridge", Target::Random),
         7 => draw.set_target("star", Target::Random),
         8 => draw.set_target("ring", Target::All),
         9 => draw.set_shuffled_node_list("chain"),
-        10 => draw.set_target("one_way_from", Target::Leader).set_target("one_way_to", Target::Minority),
+        10 => draw
+            .set_target("one_way_from", Target::Leader)
+            .set_target("one_way_to", Target::Minority),
         _ => draw.set_shuffled_node_list("mesh"),
     };
 }
 
 /// An isolated leader does not notice the election of a new leader.
 fn add_leader_isolation_fault(draw: &mut SettingsSampler<'_>) {
-    draw.add_repeated_fault(200.0, 2_000.0).set_random_fault_duration(100.0, 2_000.0);
+    draw.add_repeated_fault(200.0, 2_000.0)
+        .set_random_fault_duration(100.0, 2_000.0);
     match draw.random_below(4) {
-        0 => draw.set_target("one_way_from", Target::Leader).set_target("one_way_to", Target::All),
-        1 => draw.set_target("one_way_from", Target::All).set_target("one_way_to", Target::Leader),
+        0 => draw
+            .set_target("one_way_from", Target::Leader)
+            .set_target("one_way_to", Target::All),
+        1 => draw
+            .set_target("one_way_from", Target::All)
+            .set_target("one_way_to", Target::Leader),
         _ => draw.set_target("isolate", Target::Leader),
     };
 }

@@ -3,7 +3,9 @@
 use std::fmt;
 
 use super::partitions::explain_ineffective_partition;
-use super::{ClockChange, KINDS, MessageEffect, MessageFault, PartitionShape, TargetedMessageFault};
+use super::{
+    ClockChange, KINDS, MessageEffect, MessageFault, PartitionShape, TargetedMessageFault,
+};
 use crate::base::keys::{KeyProblem, Settings, Target};
 use crate::base::{Draw, Latency, NodeId, Probability, SimDuration, SimTime};
 use crate::network::LinkEffect;
@@ -20,11 +22,12 @@ pub struct Fault {
     pub max_down: Option<u32>,
 }
 
-/// In new programs, use [`When::once`] or [`When::repeat_every`] instead of a literal with all fields.
+/// In new programs, use [`When::once`] or [`When::repeat_every`] instead of a literal with all
+/// fields.
 #[derive(Clone, PartialEq, Debug)]
 pub struct When {
-    /// If `first` is `None`, the fault occurs for the first time after one interval. If `every` is also
-    /// `None`, only a [`FaultTrigger`](super::FaultTrigger) injects the fault.
+    /// If `first` is `None`, the fault occurs for the first time after one interval. If `every` is
+    /// also `None`, only a [`FaultTrigger`](super::FaultTrigger) injects the fault.
     pub first: Option<SimTime>,
     pub every: Option<Latency>,
     /// The fault occurs only before `until`.
@@ -46,17 +49,40 @@ pub enum Action {
     Restart(Target),
     Pause(Target),
     Replace(Target),
-    CrashLoop { target: Target, times: u64, up: SimDuration },
-    RollingRestart { target: Target, up: SimDuration },
-    SlowNode { target: Target, service_time: SimDuration },
-    Disk { ailment: DiskFault, target: Target },
+    CrashLoop {
+        target: Target,
+        times: u64,
+        up: SimDuration,
+    },
+    RollingRestart {
+        target: Target,
+        up: SimDuration,
+    },
+    SlowNode {
+        target: Target,
+        service_time: SimDuration,
+    },
+    Disk {
+        ailment: DiskFault,
+        target: Target,
+    },
     Partition(PartitionShape),
     Heal,
-    Clock { target: Target, change: ClockChange },
-    Links { from: Option<Target>, to: Option<Target>, effect: LinkEffect },
+    Clock {
+        target: Target,
+        change: ClockChange,
+    },
+    Links {
+        from: Option<Target>,
+        to: Option<Target>,
+        effect: LinkEffect,
+    },
     Messages(MessageFault),
     TargetedMessages(TargetedMessageFault),
-    Admin { command: String, target: Target },
+    Admin {
+        command: String,
+        target: Target,
+    },
 }
 
 impl Fault {
@@ -73,27 +99,48 @@ impl Fault {
     /// assert_eq!(crash.when.first, Some(SimTime::ZERO + interval));
     /// ```
     pub fn new(when: When, action: Action) -> Self {
-        Fault { when, action, lasts: None, max_down: None }
+        Fault {
+            when,
+            action,
+            lasts: None,
+            max_down: None,
+        }
     }
 
     #[must_use]
     pub fn with_duration(self, duration: impl Into<Latency>) -> Self {
-        Fault { lasts: Some(duration.into()), ..self }
+        Fault {
+            lasts: Some(duration.into()),
+            ..self
+        }
     }
 
     pub fn from_settings(kind: &str, table: &Settings) -> Result<Self, KeyProblem> {
         let unknown = || KeyProblem::new("kind", format!("unknown fault `{kind}`"));
-        let known = KINDS.iter().find(|known| known.name == kind).ok_or_else(unknown)?;
+        let known = KINDS
+            .iter()
+            .find(|known| known.name == kind)
+            .ok_or_else(unknown)?;
         let parse = known.parse.ok_or_else(unknown)?;
         let is_in_all_forms = |key: &&&str| known.forms.iter().all(|form| form.contains(key));
-        let mut required = known.forms.iter().copied().flatten().filter(is_in_all_forms);
+        let mut required = known
+            .forms
+            .iter()
+            .copied()
+            .flatten()
+            .filter(is_in_all_forms);
         if let Some(key) = required.find(|key| !table.has_key(key)) {
             return Err(KeyProblem::new(key, format!("`{kind}` needs `{key}`")));
         }
         let action = parse(table)?;
         let when = When::from_settings(kind, known.is_time_optional, table)?;
         let max_down = table.count("max_down").map(|nodes| nodes as u32);
-        Ok(Fault { when, action, lasts: table.latency("for"), max_down })
+        Ok(Fault {
+            when,
+            action,
+            lasts: table.latency("for"),
+            max_down,
+        })
     }
 
     pub fn explain_missing_effect(&self, nodes: u32) -> Option<KeyProblem> {
@@ -111,24 +158,43 @@ impl Fault {
                 let message = "`restart` starts crashed nodes, and a follower is never crashed";
                 Some(KeyProblem::new("target", message))
             }
-            Action::Messages(MessageFault { from: Some(from), to: Some(to), .. }) if from == to => {
+            Action::Messages(MessageFault {
+                from: Some(from),
+                to: Some(to),
+                ..
+            }) if from == to => {
                 let message = "no message matches: `from` and `to` are the same node";
                 Some(KeyProblem::new("to", message).conflicting_with("from"))
             }
-            action if action.target().is_some_and(|target| selects_no_node(target, nodes)) => {
-                let message = format!("`{}` selects no node in a {nodes}-node cluster", action.target()?);
-                let key = if let Action::Partition(shape) = action { shape.toml_key() } else { "target" };
+            action
+                if action
+                    .target()
+                    .is_some_and(|target| selects_no_node(target, nodes)) =>
+            {
+                let message = format!(
+                    "`{}` selects no node in a {nodes}-node cluster",
+                    action.target()?
+                );
+                let key = if let Action::Partition(shape) = action {
+                    shape.toml_key()
+                } else {
+                    "target"
+                };
                 Some(KeyProblem::new(key, message).conflicting_with("nodes"))
             }
-            Action::Links { from, to, .. } if nodes == 1 || selects_no_link(from.as_ref(), to.as_ref()) => {
-                let problem = KeyProblem::new("to", "this selects no link: a node has no link to itself");
+            Action::Links { from, to, .. }
+                if nodes == 1 || selects_no_link(from.as_ref(), to.as_ref()) =>
+            {
+                let problem =
+                    KeyProblem::new("to", "this selects no link: a node has no link to itself");
                 Some(problem.conflicting_with(if nodes == 1 { "nodes" } else { "from" }))
             }
             _ => None,
         }
     }
 
-    /// Returns `None` if the fault may last until the end of the run. A sync takes at most `max_sync`.
+    /// Returns `None` if the fault may last until the end of the run. A sync takes at most
+    /// `max_sync`.
     pub fn find_time_of_last_effect(&self, nodes: u32, max_sync: SimDuration) -> Option<SimTime> {
         let last = match (&self.when.every, self.when.until) {
             (None, _) => self.when.first?,
@@ -147,12 +213,15 @@ impl Fault {
             Action::CrashLoop { times, up, .. } => last + (once + *up) * *times,
             Action::RollingRestart { up, .. } => last + (once + *up) * u64::from(nodes),
             Action::Messages(MessageFault { count, effect, .. })
-            | Action::TargetedMessages(TargetedMessageFault { count, effect, .. }) => match effect {
-                // The fault ends after `count` messages, so its end time is not known in advance.
-                _ if *count > 1 => return None,
-                MessageEffect::Delay(by) => last + *by,
-                MessageEffect::Drop | MessageEffect::Duplicate => end,
-            },
+            | Action::TargetedMessages(TargetedMessageFault { count, effect, .. }) => {
+                match effect {
+                    // The fault ends after `count` messages, so its end time is not known in
+                    // advance.
+                    _ if *count > 1 => return None,
+                    MessageEffect::Delay(by) => last + *by,
+                    MessageEffect::Drop | MessageEffect::Duplicate => end,
+                }
+            }
             _ => end,
         })
     }
@@ -168,23 +237,39 @@ fn selects_no_node(target: &Target, nodes: u32) -> bool {
 
 /// A node has no link to itself.
 pub(super) fn selects_no_link(from: Option<&Target>, to: Option<&Target>) -> bool {
-    let (Some(Target::Nodes(from)), Some(Target::Nodes(to))) = (from, to) else { return false };
+    let (Some(Target::Nodes(from)), Some(Target::Nodes(to))) = (from, to) else {
+        return false;
+    };
     from.iter().all(|from| to.iter().all(|to| from == to))
 }
 
 impl When {
     pub fn once(first: SimTime) -> Self {
-        When { first: Some(first), every: None, until: SimTime::MAX }
+        When {
+            first: Some(first),
+            every: None,
+            until: SimTime::MAX,
+        }
     }
 
     pub fn repeat_every(interval: SimDuration) -> Self {
-        When { every: Some(interval.into()), ..When::once(SimTime::ZERO + interval) }
+        When {
+            every: Some(interval.into()),
+            ..When::once(SimTime::ZERO + interval)
+        }
     }
 
     fn from_settings(kind: &str, is_optional: bool, table: &Settings) -> Result<Self, KeyProblem> {
-        let (at, every, until) = (table.duration("at"), table.latency("every"), table.duration("until"));
+        let (at, every, until) = (
+            table.duration("at"),
+            table.latency("every"),
+            table.duration("until"),
+        );
         let at_moment = table.has_key("when");
-        if let Some(key) = ["at", "every"].into_iter().find(|key| at_moment && table.has_key(key)) {
+        if let Some(key) = ["at", "every"]
+            .into_iter()
+            .find(|key| at_moment && table.has_key(key))
+        {
             let message = "a fault occurs either at a moment of the protocol or at a time";
             return Err(KeyProblem::new("when", message).conflicting_with(key));
         }
@@ -195,11 +280,18 @@ impl When {
             (None, None) if at_moment => None,
             (None, None) if is_optional => Some(SimTime::ZERO),
             (None, None) => {
-                return Err(KeyProblem::new("at", format!("`{kind}` needs `at`, `every` or `when`")));
+                return Err(KeyProblem::new(
+                    "at",
+                    format!("`{kind}` needs `at`, `every` or `when`"),
+                ));
             }
         };
         let until = until.map_or(SimTime::MAX, |until| SimTime::ZERO + until);
-        let when = When { first, every, until };
+        let when = When {
+            first,
+            every,
+            until,
+        };
         if until <= when.find_earliest_occurrence() {
             let problem = KeyProblem::new("until", "the first occurrence must be before `until`");
             return Err(problem.conflicting_with(if at.is_some() { "at" } else { "every" }));
@@ -212,19 +304,32 @@ impl When {
     }
 
     pub fn next(&self, now: SimTime, draws: &mut impl Draw) -> Option<SimTime> {
-        let next = now + self.every.as_ref()?.sample(draws).max(SimDuration::from_ns(1));
+        let next = now
+            + self
+                .every
+                .as_ref()?
+                .sample(draws)
+                .max(SimDuration::from_ns(1));
         (next < self.until).then_some(next)
     }
 
     pub fn find_earliest_occurrence(&self) -> SimTime {
-        let every = || self.every.as_ref().map_or(SimDuration::ZERO, Latency::min_sample);
+        let every = || {
+            self.every
+                .as_ref()
+                .map_or(SimDuration::ZERO, Latency::min_sample)
+        };
         self.first.unwrap_or_else(|| SimTime::ZERO + every())
     }
 }
 
 impl Action {
     pub fn kind(&self) -> &'static str {
-        KINDS.iter().find(|kind| (kind.matches)(self)).expect("every action has a `FaultKind`").name
+        KINDS
+            .iter()
+            .find(|kind| (kind.matches)(self))
+            .expect("every action has a `FaultKind`")
+            .name
     }
 
     pub fn target(&self) -> Option<&Target> {
@@ -253,15 +358,19 @@ impl Action {
     /// Lists all node ids in the fault, including ids of nodes that do not exist.
     pub(crate) fn list_node_ids(&self) -> Vec<NodeId> {
         let list = |target: &Target| match target {
-            Target::Nodes(nodes) | Target::Place { nodes, .. } | Target::Role { nodes, .. } => nodes.clone(),
+            Target::Nodes(nodes) | Target::Place { nodes, .. } | Target::Role { nodes, .. } => {
+                nodes.clone()
+            }
             _ => Vec::new(),
         };
         match self {
             Action::Partition(PartitionShape::Groups(groups)) => groups.concat(),
-            Action::Partition(PartitionShape::Chain(nodes) | PartitionShape::Mesh(nodes)) => nodes.clone(),
-            Action::Partition(PartitionShape::OneWay(from, to) | PartitionShape::Between(from, to)) => {
-                [list(from), list(to)].concat()
+            Action::Partition(PartitionShape::Chain(nodes) | PartitionShape::Mesh(nodes)) => {
+                nodes.clone()
             }
+            Action::Partition(
+                PartitionShape::OneWay(from, to) | PartitionShape::Between(from, to),
+            ) => [list(from), list(to)].concat(),
             Action::Links { from, to, .. }
             | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
                 from.iter().chain(to).flat_map(list).collect()
@@ -271,11 +380,17 @@ impl Action {
         }
     }
 
-    /// Replaces targets such as `"leader"` with the nodes that `resolve(target, is_sender)` returns.
-    pub fn resolve_link_endpoints(&mut self, mut resolve: impl FnMut(&Target, bool) -> Vec<NodeId>) {
+    /// Replaces targets such as `"leader"` with the nodes that `resolve(target, is_sender)`
+    /// returns.
+    pub fn resolve_link_endpoints(
+        &mut self,
+        mut resolve: impl FnMut(&Target, bool) -> Vec<NodeId>,
+    ) {
         let (from, to) = match self {
             Action::Links { from, to, .. }
-            | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => (from.as_mut(), to.as_mut()),
+            | Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
+                (from.as_mut(), to.as_mut())
+            }
             Action::Partition(PartitionShape::OneWay(from, to)) => (Some(from), Some(to)),
             _ => return,
         };
@@ -303,15 +418,21 @@ impl fmt::Display for Action {
             Some(target) => target.to_string(),
             None => "all".to_owned(),
         };
-        let is_group = |target: &&Target| matches!(target, Target::Place { .. } | Target::Role { .. });
-        let group = self.target().filter(is_group).map_or(String::new(), |target| format!(" {target}"));
+        let is_group =
+            |target: &&Target| matches!(target, Target::Place { .. } | Target::Role { .. });
+        let group = self
+            .target()
+            .filter(is_group)
+            .map_or(String::new(), |target| format!(" {target}"));
         let kind = self.kind();
         match self {
             Action::Partition(PartitionShape::Isolate(target)) if is_group(&target) => {
                 write!(f, "partition Isolate({target})")
             }
             Action::Partition(shape) => write!(f, "partition {shape:?}"),
-            Action::Links { from, to, effect } => write!(f, "{kind} {} -> {}: {effect}", end(from), end(to)),
+            Action::Links { from, to, effect } => {
+                write!(f, "{kind} {} -> {}: {effect}", end(from), end(to))
+            }
             Action::TargetedMessages(TargetedMessageFault { from, to, .. }) => {
                 write!(f, "{kind} {} -> {}", end(from), end(to))
             }
@@ -332,31 +453,72 @@ mod tests {
 
     fn create_fault(action: Action, lasts: Option<u64>) -> Fault {
         let lasts = lasts.map(|secs| SimDuration::from_secs(secs).into());
-        Fault { when: When::once(time_after_secs(10)), action, lasts, max_down: None }
+        Fault {
+            when: When::once(time_after_secs(10)),
+            action,
+            lasts,
+            max_down: None,
+        }
     }
 
     #[test]
     fn fault_ends_after_its_last_effect() {
         let up = SimDuration::from_secs(1);
-        let slow = Action::Links { from: None, to: None, effect: LinkEffect::Slow(up) };
-        let slow_disk =
-            Action::Disk { ailment: DiskFault::Slow { factor: 1, by: up }, target: Target::Leader };
+        let slow = Action::Links {
+            from: None,
+            to: None,
+            effect: LinkEffect::Slow(up),
+        };
+        let slow_disk = Action::Disk {
+            ailment: DiskFault::Slow { factor: 1, by: up },
+            target: Target::Leader,
+        };
         for (action, lasts, over) in [
-            (Action::Crash(Target::Leader), None, Some(time_after_secs(10))),
-            (Action::Crash(Target::Leader), Some(3), Some(time_after_secs(13))),
-            (Action::CrashLoop { target: Target::Leader, times: 3, up }, Some(2), Some(time_after_secs(19))),
-            (Action::RollingRestart { target: Target::All, up }, Some(1), Some(time_after_secs(20))),
+            (
+                Action::Crash(Target::Leader),
+                None,
+                Some(time_after_secs(10)),
+            ),
+            (
+                Action::Crash(Target::Leader),
+                Some(3),
+                Some(time_after_secs(13)),
+            ),
+            (
+                Action::CrashLoop {
+                    target: Target::Leader,
+                    times: 3,
+                    up,
+                },
+                Some(2),
+                Some(time_after_secs(19)),
+            ),
+            (
+                Action::RollingRestart {
+                    target: Target::All,
+                    up,
+                },
+                Some(1),
+                Some(time_after_secs(20)),
+            ),
             // The last message arrives one second after the end of the fault.
             (slow.clone(), Some(4), Some(time_after_secs(15))),
             (
-                Action::SlowNode { target: Target::Leader, service_time: up },
+                Action::SlowNode {
+                    target: Target::Leader,
+                    service_time: up,
+                },
                 Some(4),
                 Some(time_after_secs(15)),
             ),
             (slow_disk, Some(4), Some(time_after_secs(16))),
             (slow, None, None),
         ] {
-            assert_eq!(create_fault(action.clone(), lasts).find_time_of_last_effect(5, up), over, "{action}");
+            assert_eq!(
+                create_fault(action.clone(), lasts).find_time_of_last_effect(5, up),
+                over,
+                "{action}"
+            );
         }
         let mut repeated = create_fault(Action::Pause(Target::Random), Some(2));
         repeated.when.every = Some(up.into());
@@ -366,6 +528,9 @@ mod tests {
             "the fault occurs until the end of the run"
         );
         repeated.when.until = time_after_secs(30);
-        assert_eq!(repeated.find_time_of_last_effect(5, up), Some(time_after_secs(32)));
+        assert_eq!(
+            repeated.find_time_of_last_effect(5, up),
+            Some(time_after_secs(32))
+        );
     }
 }

@@ -1,17 +1,19 @@
 //! In swarm testing (Groce et al., ISSTA 2012), each seed has its own random faults and settings.
 //!
-//! Some faults hide bugs. For example, frequent restarts can hide a bug that needs a full queue. Each fault
-//! generator has its own random stream, so a new generator does not affect existing generators.
+//! Some faults hide bugs. For example, frequent restarts can hide a bug that needs a full queue.
+//! Each fault generator has its own random stream, so a new generator does not affect existing
+//! generators.
 
 use std::collections::BTreeSet;
 
 use super::{FaultKind, KINDS, clocks, disks, links, messages, moments, nodes};
 use crate::base::keys::{
-    AdminCommand, KeyKind, REORDERED_MESSAGES, ScenarioItem, Section, SettingValue, Settings, Target,
-    Variation, VariedValue, settings,
+    AdminCommand, KeyKind, REORDERED_MESSAGES, ScenarioItem, Section, SettingValue, Settings,
+    Target, Variation, VariedValue, settings,
 };
 use crate::base::{
-    Draw, Fork, Latency, NodeId, Probability, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
+    Draw, Fork, Latency, NodeId, Probability, RandomStream, RandomStreamId, Seed, SimDuration,
+    SimTime,
 };
 
 pub const SECTION: Section = Section {
@@ -26,22 +28,24 @@ settings! {
     #[derive(Clone, PartialEq, Debug)]
     #[non_exhaustive]
     pub struct SwarmSettings {
-        /// Probability that a seed selects a given kind of fault. If `kinds` is set, the default probability
-        /// is 0.5. If neither `chance` nor `kinds` is set, swarm testing is off.
+        /// Probability that a seed selects a given kind of fault. If `kinds` is set, the default
+        /// probability is 0.5. If neither `chance` nor `kinds` is set, swarm testing is off.
         pub chance: Option<Probability> = None;
-        /// Maximum strength of faults, by default 1. For each kind of fault, a seed selects a random strength
-        /// between 10 % and 100 % of `strength`.
+        /// Maximum strength of faults, by default 1. For each kind of fault, a seed selects a
+        /// random strength between 10 % and 100 % of `strength`.
         pub strength: f64 = const { 1.0 }, KeyKind::Float { min: 0.01, max: 1.0 };
-        /// Kinds of fault that swarm testing can inject, by default all kinds that the protocol tolerates.
+        /// Kinds of fault that swarm testing can inject, by default all kinds that the protocol
+        /// tolerates.
         pub kinds: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::SwarmFault);
-        /// Probability that a seed injects additional faults at critical moments, such as the election of a
-        /// leader. By default, faults occur only at random times.
+        /// Probability that a seed injects additional faults at critical moments, such as the
+        /// election of a leader. By default, faults occur only at random times.
         pub moment_chance as moments: Probability = Probability::NEVER;
-        /// If true, each seed also varies settings of the protocol. Each setting remains unchanged in about
-        /// half of the seeds. The default is true.
+        /// If true, each seed also varies settings of the protocol. Each setting remains unchanged
+        /// in about half of the seeds. The default is true.
         pub varies_protocol as settings: bool = const { true };
-        /// If true, each seed also varies the operations, pauses and retry interval of the clients. Swarm
-        /// testing does not change keys that the scenario sets in `[clients]`. The default is true.
+        /// If true, each seed also varies the operations, pauses and retry interval of the clients.
+        /// Swarm testing does not change keys that the scenario sets in `[clients]`. The default is
+        /// true.
         pub varies_clients as clients: bool = const { true };
     }
     pub fn from_settings(settings: &Settings) -> Self;
@@ -61,7 +65,8 @@ pub struct Swarm {
     /// All kinds of message that nodes and clients send.
     pub message_kinds: &'static [&'static str],
     pub variations: &'static [Variation],
-    /// The critical moments of the protocol. Random faults occur more often at the first moments in the list.
+    /// The critical moments of the protocol. Random faults occur more often at the first moments in
+    /// the list.
     pub moments: Vec<&'static str>,
 }
 
@@ -95,9 +100,18 @@ pub(super) struct FaultGenerator {
 }
 
 impl FaultGenerator {
-    /// Digests of runs depend on the stream numbers. A new generator needs the next free stream number.
-    pub(super) const fn new(stream: u32, needs: ClusterRequirement, draw: fn(&mut SettingsSampler)) -> Self {
-        FaultGenerator { stream, needs, draw }
+    /// Digests of runs depend on the stream numbers. A new generator needs the next free stream
+    /// number.
+    pub(super) const fn new(
+        stream: u32,
+        needs: ClusterRequirement,
+        draw: fn(&mut SettingsSampler),
+    ) -> Self {
+        FaultGenerator {
+            stream,
+            needs,
+            draw,
+        }
     }
 }
 
@@ -106,7 +120,8 @@ impl FaultGenerator {
 pub(super) enum ClusterRequirement {
     Nodes(u32),
     AdminCommands,
-    /// The generator needs at least two nodes, and a protocol that declares kinds of message to delay.
+    /// The generator needs at least two nodes, and a protocol that declares kinds of message to
+    /// delay.
     Stragglers,
 }
 
@@ -120,11 +135,19 @@ const ADDED_FAULTS: u32 = MOMENTS + 2;
 
 pub fn list_random_fault_kinds() -> Vec<&'static FaultKind> {
     let mut seen = BTreeSet::new();
-    list_fault_generators().into_iter().map(|(kind, _)| kind).filter(|kind| seen.insert(kind.name)).collect()
+    list_fault_generators()
+        .into_iter()
+        .map(|(kind, _)| kind)
+        .filter(|kind| seen.insert(kind.name))
+        .collect()
 }
 
 fn list_fault_generators() -> Vec<(&'static FaultKind, &'static FaultGenerator)> {
-    let pairs = |kind: &'static FaultKind| kind.generators.iter().map(move |generator| (kind, generator));
+    let pairs = |kind: &'static FaultKind| {
+        kind.generators
+            .iter()
+            .map(move |generator| (kind, generator))
+    };
     let mut generators: Vec<_> = KINDS.iter().flat_map(pairs).collect();
     generators.sort_unstable_by_key(|(_, generator)| generator.stream);
     generators
@@ -132,9 +155,11 @@ fn list_fault_generators() -> Vec<(&'static FaultKind, &'static FaultGenerator)>
 
 /// Unless the scenario sets `kinds`, a seed omits each group of faults with the probability 1/3.
 fn list_fault_groups() -> [Vec<&'static str>; 3] {
-    let list_fault_names = |kinds: &[FaultKind]| kinds.iter().map(|kind| kind.name).collect::<Vec<_>>();
+    let list_fault_names =
+        |kinds: &[FaultKind]| kinds.iter().map(|kind| kind.name).collect::<Vec<_>>();
     [
-        // Some bugs appear only if a leader runs for a long time, so some seeds never restart a node.
+        // Some bugs appear only if a leader runs for a long time, so some seeds never restart a
+        // node.
         vec!["crash", "crash_loop", "rolling_restart", "replace"],
         list_fault_names(&[messages::KINDS, links::KINDS].concat()),
         list_fault_names(disks::KINDS),
@@ -154,16 +179,25 @@ struct SelectedFaultsAndSettings {
 impl Swarm {
     /// Lists the `kinds` that swarm testing injects only if the scenario names them.
     pub(crate) fn list_opt_in_faults(kinds: &[&FaultKind]) -> impl Iterator<Item = &'static str> {
-        kinds.iter().filter(|kind| kind.is_opt_in).map(|kind| kind.name)
+        kinds
+            .iter()
+            .filter(|kind| kind.is_opt_in)
+            .map(|kind| kind.name)
     }
 
     pub fn may_select_fault_kind(&self, kind: &str) -> bool {
-        self.list_usable_fault_generators().iter().any(|(known, _)| known.name == kind)
+        self.list_usable_fault_generators()
+            .iter()
+            .any(|(known, _)| known.name == kind)
     }
 
     /// If a seed uses several generators of a fault, the list contains the fault several times.
     pub fn select_fault_kinds(&self, seed: Seed) -> Vec<&'static str> {
-        let SelectedFaultsAndSettings { mut kinds, excluded, .. } = self.select_faults_and_settings(seed);
+        let SelectedFaultsAndSettings {
+            mut kinds,
+            excluded,
+            ..
+        } = self.select_faults_and_settings(seed);
         kinds.retain(|kind| !excluded.contains(kind));
         kinds
     }
@@ -189,7 +223,11 @@ impl Swarm {
     fn select_faults_and_settings(&self, seed: Seed) -> SelectedFaultsAndSettings {
         let selection = self.select_faults_and_settings_including(seed, Vec::new());
         let mut added = Vec::new();
-        for (variation, value) in selection.settings.iter().filter(|_| self.selects_faults_at_moments(seed)) {
+        for (variation, value) in selection
+            .settings
+            .iter()
+            .filter(|_| self.selects_faults_at_moments(seed))
+        {
             if let VariedValue::WithFaults(_, kinds) = variation.values[*value] {
                 added.extend(kinds);
             }
@@ -197,7 +235,11 @@ impl Swarm {
         let mut stream = RandomStream::new(seed, RandomStreamId::Swarm(ADDED_FAULTS));
         added.retain(|_| stream.below(2) == 0);
         // The added faults can require other settings, so the selection starts again.
-        if added.is_empty() { selection } else { self.select_faults_and_settings_including(seed, added) }
+        if added.is_empty() {
+            selection
+        } else {
+            self.select_faults_and_settings_including(seed, added)
+        }
     }
 
     fn select_faults_and_settings_including(
@@ -207,7 +249,9 @@ impl Swarm {
     ) -> SelectedFaultsAndSettings {
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
         let mut generators = self.list_usable_fault_generators();
-        generators.retain(|(kind, one)| added.contains(&kind.name) || stream(one.stream).chance(self.chance));
+        generators.retain(|(kind, one)| {
+            added.contains(&kind.name) || stream(one.stream).chance(self.chance)
+        });
         let kinds: Vec<&str> = generators.iter().map(|(kind, _)| kind.name).collect();
         let (mut excluded, mut settings) = (Vec::new(), Vec::new());
         let mut group_stream = stream(OMITTED_GROUPS);
@@ -219,37 +263,62 @@ impl Swarm {
         for (number, variation) in self.variations.iter().enumerate() {
             let mut stream = stream(SETTINGS + number as u32);
             let has_any = |of: &[&str]| of.iter().any(|kind| kinds.contains(kind));
-            // Half of the seeds keep the usual value of a setting, unless a fault requires another value.
+            // Half of the seeds keep the usual value of a setting, unless a fault requires another
+            // value.
             let count = variation.values.len();
-            let choices = if has_any(variation.requiring_faults) { count } else { 2 * count };
+            let choices = if has_any(variation.requiring_faults) {
+                count
+            } else {
+                2 * count
+            };
             let value = stream.below(choices as u64) as usize;
             if value < count && !has_any(variation.excluded_faults) {
                 settings.push((variation, value));
                 excluded.extend(variation.unless);
             }
         }
-        SelectedFaultsAndSettings { kinds, added, excluded, settings }
+        SelectedFaultsAndSettings {
+            kinds,
+            added,
+            excluded,
+            settings,
+        }
     }
 
     /// The random values may conflict with the scenario.
-    fn generate_random_settings(&self, seed: Seed, baseline: &ScenarioSettings<'_>) -> GeneratedSettings {
+    fn generate_random_settings(
+        &self,
+        seed: Seed,
+        baseline: &ScenarioSettings<'_>,
+    ) -> GeneratedSettings {
         let mut drawn = GeneratedSettings::default();
         let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
         let mut sampler = SettingsSampler::new(stream(ENVIRONMENT), self, &mut drawn);
         sampler.set_random_latency("latency", baseline.latency, 0.3, 12.0);
-        sampler.select_section(|drawn| &mut drawn.disk).set_random_latency("sync", baseline.sync, 0.2, 20.0);
+        sampler
+            .select_section(|drawn| &mut drawn.disk)
+            .set_random_latency("sync", baseline.sync, 0.2, 20.0);
         let is_fifo = sampler.flip_coin() || selection.excluded.contains(&REORDERED_MESSAGES);
-        sampler.select_section(|drawn| &mut drawn.network).set_toml_key("fifo", SettingValue::Bool(is_fifo));
+        sampler
+            .select_section(|drawn| &mut drawn.network)
+            .set_toml_key("fifo", SettingValue::Bool(is_fifo));
         if self.settings.varies_clients {
-            generate_client_settings(&mut SettingsSampler::new(stream(CLIENTS), self, &mut drawn), baseline);
+            generate_client_settings(
+                &mut SettingsSampler::new(stream(CLIENTS), self, &mut drawn),
+                baseline,
+            );
         }
         for (variation, value) in selection.settings.iter().copied() {
-            overwrite_settings(&mut drawn.protocol, &baseline.create_variation_settings(variation, value));
+            overwrite_settings(
+                &mut drawn.protocol,
+                &baseline.create_variation_settings(variation, value),
+            );
         }
         for (kind, generator) in self.list_usable_fault_generators() {
             let mut sampler = SettingsSampler::new(stream(generator.stream), self, &mut drawn);
-            let is_selected = sampler.stream.chance(self.chance) || selection.added.contains(&kind.name);
+            let is_selected =
+                sampler.stream.chance(self.chance) || selection.added.contains(&kind.name);
             sampler.strength = sampler.sample_log_uniform(0.1, 1.0) * self.settings.strength;
             sampler.kind = kind.name;
             if is_selected && !selection.excluded.contains(&kind.name) {
@@ -271,8 +340,8 @@ impl Swarm {
         is_selected && self.kinds.contains(&kind) && !selection.excluded.contains(&kind)
     }
 
-    /// Adds the random faults of each fork before the time `healing`. The forks keep the settings of `seed`.
-    /// Returns the time at which the faults of the last fork should end.
+    /// Adds the random faults of each fork before the time `healing`. The forks keep the settings
+    /// of `seed`. Returns the time at which the faults of the last fork should end.
     pub(crate) fn add_faults_of_forks(
         &self,
         seed: Seed,
@@ -286,24 +355,40 @@ impl Swarm {
         let add_faults = |fork: &Fork| {
             let stream = RandomStream::new(fork.seed, RandomStreamId::Swarm(FORK));
             let mut sampler = SettingsSampler::new(stream, self, drawn);
-            moments::add_faults_of_fork(&mut sampler, fork.at, |kind| self.can_add_fault(&selection, kind))
+            moments::add_faults_of_fork(&mut sampler, fork.at, |kind| {
+                self.can_add_fault(&selection, kind)
+            })
         };
-        forks.iter().filter(|fork| fork.at < healing).map(add_faults).fold(None, |_, end| Some(end))
+        forks
+            .iter()
+            .filter(|fork| fork.at < healing)
+            .map(add_faults)
+            .fold(None, |_, end| Some(end))
     }
 
     /// Leases are unsafe if clocks drift by more than `drift_bound`.
-    fn select_without_unsafe_leases(&self, seed: Seed, protocol: &Settings) -> SelectedFaultsAndSettings {
+    fn select_without_unsafe_leases(
+        &self,
+        seed: Seed,
+        protocol: &Settings,
+    ) -> SelectedFaultsAndSettings {
         let mut selection = self.select_faults_and_settings(seed);
         let unsafe_faults = find_unsafe_clock_faults(self.variations, protocol);
-        if unsafe_faults.iter().any(|kind| selection.kinds.contains(kind)) {
-            selection.settings.retain(|(variation, _)| !needs_correct_clocks(variation));
+        if unsafe_faults
+            .iter()
+            .any(|kind| selection.kinds.contains(kind))
+        {
+            selection
+                .settings
+                .retain(|(variation, _)| !needs_correct_clocks(variation));
         }
         selection
     }
 
     /// Draws random settings that do not conflict with the scenario.
     ///
-    /// If a protocol setting conflicts, the swarm tries other values, and finally the value of the scenario.
+    /// If a protocol setting conflicts, the swarm tries other values, and finally the value of the
+    /// scenario.
     pub fn generate_settings_without_conflicts(
         &self,
         seed: Seed,
@@ -314,12 +399,18 @@ impl Swarm {
         if fits(&drawn) {
             return drawn;
         }
-        let mut fitted = GeneratedSettings { protocol: Settings::default(), ..drawn };
+        let mut fitted = GeneratedSettings {
+            protocol: Settings::default(),
+            ..drawn
+        };
         let selection = self.select_without_unsafe_leases(seed, baseline.protocol);
         for (variation, drawn) in selection.settings {
             let indices = (drawn..variation.values.len()).chain(0..drawn);
-            let whole: Vec<_> = indices.map(|i| baseline.create_variation_settings(variation, i)).collect();
-            // If one of several settings conflicts with the scenario, the swarm omits only this setting.
+            let whole: Vec<_> = indices
+                .map(|i| baseline.create_variation_settings(variation, i))
+                .collect();
+            // If one of several settings conflicts with the scenario, the swarm omits only this
+            // setting.
             let mut candidates = whole.clone();
             for settings in &whole {
                 for (key, _) in settings.iter().filter(|(key, _)| *key != variation.key) {
@@ -333,9 +424,12 @@ impl Swarm {
                 overwrite_settings(&mut with.protocol, settings);
                 with
             };
-            // Barely valid timeouts can prevent elections, so values 10 % lower or higher must be valid too.
+            // Barely valid timeouts can prevent elections, so values 10 % lower or higher must be
+            // valid too.
             let fits_well = |settings: &Settings| {
-                [90, 110].iter().all(|percent| fits(&with(&scale_durations(settings, *percent))))
+                [90, 110]
+                    .iter()
+                    .all(|percent| fits(&with(&scale_durations(settings, *percent))))
                     && fits(&with(settings))
             };
             if let Some(found) = candidates.into_iter().find(fits_well) {
@@ -352,16 +446,31 @@ impl ScenarioSettings<'_> {
         let mut settings = Settings::default();
         variation.values[value].store_value_in_settings(variation.key, &mut settings);
         let is_same = |one| self.protocol.iter().any(|written| written == one);
-        let differs = settings.iter().any(|one| one.0 == variation.key && !is_same(one));
+        let differs = settings
+            .iter()
+            .any(|one| one.0 == variation.key && !is_same(one));
         let is_set = self.protocol.is_set_by_scenario(variation.key);
-        if is_set && differs { Settings::default() } else { settings }
+        if is_set && differs {
+            Settings::default()
+        } else {
+            settings
+        }
     }
 }
 
 /// Returns the clock faults that make leases with these `settings` unsafe.
-pub fn find_clock_faults_unsafe_for_leases(varies: &[Variation], settings: &Settings) -> Vec<&'static str> {
-    let is_lease = |one: &&Variation| needs_correct_clocks(one) && has_scenario_value(one, settings);
-    let mut kinds: Vec<_> = varies.iter().filter(is_lease).flat_map(|one| one.unless).copied().collect();
+pub fn find_clock_faults_unsafe_for_leases(
+    varies: &[Variation],
+    settings: &Settings,
+) -> Vec<&'static str> {
+    let is_lease =
+        |one: &&Variation| needs_correct_clocks(one) && has_scenario_value(one, settings);
+    let mut kinds: Vec<_> = varies
+        .iter()
+        .filter(is_lease)
+        .flat_map(|one| one.unless)
+        .copied()
+        .collect();
     if !kinds.is_empty() {
         kinds.extend(find_unsafe_clock_faults(varies, settings));
     }
@@ -369,9 +478,16 @@ pub fn find_clock_faults_unsafe_for_leases(varies: &[Variation], settings: &Sett
 }
 
 /// For example, the fault `drift_clock` is unsafe if the scenario sets a low `drift_bound`.
-pub(crate) fn find_unsafe_clock_faults(variations: &[Variation], settings: &Settings) -> Vec<&'static str> {
-    let set = variations.iter().filter(|one| settings.is_set_by_scenario(one.key));
-    let kinds = set.filter(|one| !has_scenario_value(one, settings)).flat_map(|one| one.requiring_faults);
+pub(crate) fn find_unsafe_clock_faults(
+    variations: &[Variation],
+    settings: &Settings,
+) -> Vec<&'static str> {
+    let set = variations
+        .iter()
+        .filter(|one| settings.is_set_by_scenario(one.key));
+    let kinds = set
+        .filter(|one| !has_scenario_value(one, settings))
+        .flat_map(|one| one.requiring_faults);
     kinds.copied().filter(|kind| is_clock_fault(kind)).collect()
 }
 
@@ -389,12 +505,15 @@ fn has_scenario_value(variation: &Variation, settings: &Settings) -> bool {
         && variation.values.iter().any(|value| {
             let mut with = Settings::default();
             value.store_value_in_settings(variation.key, &mut with);
-            settings.iter().any(|one| one.0 == variation.key && with.iter().any(|other| one == other))
+            settings
+                .iter()
+                .any(|one| one.0 == variation.key && with.iter().any(|other| one == other))
         })
 }
 
 fn overwrite_settings(settings: &mut Settings, more: &Settings) {
-    more.iter().for_each(|(key, value)| settings.insert_setting(key, value.clone()));
+    more.iter()
+        .for_each(|(key, value)| settings.insert_setting(key, value.clone()));
 }
 
 fn scale_durations(settings: &Settings, percent: u64) -> Settings {
@@ -409,20 +528,30 @@ fn scale_durations(settings: &Settings, percent: u64) -> Settings {
 }
 
 fn generate_client_settings(draw: &mut SettingsSampler<'_>, baseline: &ScenarioSettings<'_>) {
-    draw.select_section(|drawn| &mut drawn.clients).set_random_integer("keys", 1, 6);
+    draw.select_section(|drawn| &mut drawn.clients)
+        .set_random_integer("keys", 1, 6);
     let think = draw.sample_duration(2.0, 40.0);
     if baseline.think {
         draw.set_exponential_latency("think", think);
     }
     // With a retry interval near the timeout, a client gives up before it asks a second node.
     let max_retry = SimDuration::from_ns(baseline.timeout.as_ns() / 4);
-    let retry = draw.sample_duration(20.0, 250.0).min(max_retry).max(SimDuration::from_ns(1));
+    let retry = draw
+        .sample_duration(20.0, 250.0)
+        .min(max_retry)
+        .max(SimDuration::from_ns(1));
     draw.set_toml_key("retry", SettingValue::Duration(retry));
     // If clients rarely write, a deposed leader takes longer to notice the new leader.
-    let (min, max) = if draw.random_below(3) == 0 { (20, 100) } else { (1, 8) };
+    let (min, max) = if draw.random_below(3) == 0 {
+        (20, 100)
+    } else {
+        (1, 8)
+    };
     draw.set_random_integer("reads", min, max);
-    draw.set_random_integer("writes", 1, 4).set_random_integer("cas", 1, 2);
-    // A read-only client stays with a deposed leader that still answers, and can therefore read stale values.
+    draw.set_random_integer("writes", 1, 4)
+        .set_random_integer("cas", 1, 2);
+    // A read-only client stays with a deposed leader that still answers, and can therefore read
+    // stale values.
     if draw.random_below(4) > 0 && baseline.clients > 1 {
         draw.set_random_integer("readers", 1, u64::from(baseline.clients) * 3 / 4);
     }
@@ -441,24 +570,42 @@ pub(super) struct SettingsSampler<'a> {
 
 impl<'a> SettingsSampler<'a> {
     fn new(stream: RandomStream, swarm: &'a Swarm, drawn: &'a mut GeneratedSettings) -> Self {
-        SettingsSampler { stream, strength: 1.0, swarm, kind: "", drawn, table: |drawn| &mut drawn.network }
+        SettingsSampler {
+            stream,
+            strength: 1.0,
+            swarm,
+            kind: "",
+            drawn,
+            table: |drawn| &mut drawn.network,
+        }
     }
 
     /// Adds a fault to the schedule. The caller must set the time of the fault.
     pub(super) fn add_fault_table(&mut self, kind: &'static str) -> &mut Self {
         self.drawn.faults.push((kind, Settings::default()));
-        self.table = |drawn| drawn.faults.last_mut().map(|(_, table)| table).expect("a fault was added");
+        self.table = |drawn| {
+            drawn
+                .faults
+                .last_mut()
+                .map(|(_, table)| table)
+                .expect("a fault was added")
+        };
         self
     }
 
-    /// Draws a mean interval between `low` and `high` milliseconds, and divides it by the fault strength.
+    /// Draws a mean interval between `low` and `high` milliseconds, and divides it by the fault
+    /// strength.
     pub(super) fn add_repeated_fault(&mut self, low: f64, high: f64) -> &mut Self {
         let interval = libm::round(self.sample_duration(low, high).as_ns() as f64 / self.strength);
         let interval = SimDuration::from_ns(interval as u64);
-        self.add_fault_table(self.kind).set_exponential_latency("every", interval)
+        self.add_fault_table(self.kind)
+            .set_exponential_latency("every", interval)
     }
 
-    pub(super) fn select_section(&mut self, table: fn(&mut GeneratedSettings) -> &mut Settings) -> &mut Self {
+    pub(super) fn select_section(
+        &mut self,
+        table: fn(&mut GeneratedSettings) -> &mut Settings,
+    ) -> &mut Self {
         self.table = table;
         self
     }
@@ -468,18 +615,36 @@ impl<'a> SettingsSampler<'a> {
         self
     }
 
-    pub(super) fn set_random_probability(&mut self, key: &'static str, low: f64, high: f64) -> &mut Self {
+    pub(super) fn set_random_probability(
+        &mut self,
+        key: &'static str,
+        low: f64,
+        high: f64,
+    ) -> &mut Self {
         let probability = Probability::new(self.sample_log_uniform(low, high) * self.strength);
-        self.set_toml_key(key, SettingValue::Probability(probability.unwrap_or(Probability::ALWAYS)))
+        self.set_toml_key(
+            key,
+            SettingValue::Probability(probability.unwrap_or(Probability::ALWAYS)),
+        )
     }
 
     /// The random duration is between `low` and `high` milliseconds.
-    pub(super) fn set_random_duration(&mut self, key: &'static str, low: f64, high: f64) -> &mut Self {
+    pub(super) fn set_random_duration(
+        &mut self,
+        key: &'static str,
+        low: f64,
+        high: f64,
+    ) -> &mut Self {
         let duration = self.sample_duration(low, high);
         self.set_toml_key(key, SettingValue::Duration(duration))
     }
 
-    pub(super) fn set_random_integer(&mut self, key: &'static str, low: u64, high: u64) -> &mut Self {
+    pub(super) fn set_random_integer(
+        &mut self,
+        key: &'static str,
+        low: u64,
+        high: u64,
+    ) -> &mut Self {
         let count = libm::round(self.sample_log_uniform(low as f64, high as f64)) as u64;
         self.set_toml_key(key, SettingValue::Count(count))
     }
@@ -516,7 +681,13 @@ impl<'a> SettingsSampler<'a> {
     /// In a Poisson process, the intervals between events have an exponential distribution.
     fn set_exponential_latency(&mut self, key: &'static str, mean: SimDuration) -> &mut Self {
         let mean = mean.max(SimDuration::from_ns(1));
-        self.set_toml_key(key, SettingValue::Latency(Latency::Exponential { min: SimDuration::ZERO, mean }))
+        self.set_toml_key(
+            key,
+            SettingValue::Latency(Latency::Exponential {
+                min: SimDuration::ZERO,
+                mean,
+            }),
+        )
     }
 
     /// With probability 1/2, the fault must leave a majority of the nodes available.
@@ -534,8 +705,14 @@ impl<'a> SettingsSampler<'a> {
         let keeps_usual = self.random_below(3) == 0;
         let median = libm::round(mean * self.sample_log_uniform(low, high)) as u64;
         let sigma = libm::round(self.sample_log_uniform(0.1, 1.0) * 1e3) / 1e3;
-        if !keeps_usual && median > 0 && matches!(usual, Latency::Constant(_) | Latency::Uniform { .. }) {
-            let latency = Latency::Lognormal { median: SimDuration::from_ns(median), sigma };
+        if !keeps_usual
+            && median > 0
+            && matches!(usual, Latency::Constant(_) | Latency::Uniform { .. })
+        {
+            let latency = Latency::Lognormal {
+                median: SimDuration::from_ns(median),
+                sigma,
+            };
             self.set_toml_key(key, SettingValue::Latency(latency));
         }
     }
@@ -568,7 +745,10 @@ mod tests {
     use crate::faults::Fault;
 
     fn list_fault_names() -> Vec<&'static str> {
-        list_random_fault_kinds().iter().map(|kind| kind.name).collect()
+        list_random_fault_kinds()
+            .iter()
+            .map(|kind| kind.name)
+            .collect()
     }
 
     const COMMANDS: &[AdminCommand] = &[AdminCommand {
@@ -583,7 +763,14 @@ mod tests {
         static NOTHING: LazyLock<Settings> = LazyLock::new(Settings::default);
         const MS: Latency = Latency::Constant(SimDuration::from_ms(1));
         let timeout = SimDuration::from_secs(1);
-        ScenarioSettings { protocol: &NOTHING, latency: &MS, sync: &MS, clients: 8, timeout, think: true }
+        ScenarioSettings {
+            protocol: &NOTHING,
+            latency: &MS,
+            sync: &MS,
+            clients: 8,
+            timeout,
+            think: true,
+        }
     }
 
     fn create_default_settings() -> SwarmSettings {
@@ -593,7 +780,10 @@ mod tests {
     fn create_swarm(nodes: u32, kinds: &[&'static str], chance: f64) -> Swarm {
         Swarm {
             chance: Probability::new(chance).unwrap(),
-            settings: SwarmSettings { kinds: Some(Vec::new()), ..create_default_settings() },
+            settings: SwarmSettings {
+                kinds: Some(Vec::new()),
+                ..create_default_settings()
+            },
             kinds: kinds.to_vec(),
             nodes,
             commands: COMMANDS,
@@ -606,36 +796,59 @@ mod tests {
 
     #[test]
     fn fault_generators_have_separate_random_streams() {
-        let streams: Vec<u32> =
-            list_fault_generators().iter().map(|(_, generator)| generator.stream).collect();
+        let streams: Vec<u32> = list_fault_generators()
+            .iter()
+            .map(|(_, generator)| generator.stream)
+            .collect();
         assert!(streams.is_sorted_by(|one, next| one < next), "{streams:?}");
         assert!(streams.last().is_some_and(|last| *last < ENVIRONMENT));
     }
 
     #[test]
     fn every_fault_kind_has_a_generator() {
-        for kind in KINDS.iter().filter(|kind| !["restart", "heal"].contains(&kind.name)) {
+        for kind in KINDS
+            .iter()
+            .filter(|kind| !["restart", "heal"].contains(&kind.name))
+        {
             assert!(list_fault_names().contains(&kind.name), "{}", kind.name);
         }
         assert_eq!(
-            create_swarm(5, &list_fault_names(), 0.5).list_usable_fault_generators().len(),
+            create_swarm(5, &list_fault_names(), 0.5)
+                .list_usable_fault_generators()
+                .len(),
             list_fault_generators().len()
         );
     }
 
     #[test]
     fn only_new_fault_kinds_are_opt_in() {
-        let new = FaultKind { name: "new", is_opt_in: true, ..KINDS[0] };
+        let new = FaultKind {
+            name: "new",
+            is_opt_in: true,
+            ..KINDS[0]
+        };
         let kinds = [&list_random_fault_kinds()[..], &[&new]].concat();
-        assert_eq!(Swarm::list_opt_in_faults(&kinds).collect::<Vec<_>>(), ["new"]);
+        assert_eq!(
+            Swarm::list_opt_in_faults(&kinds).collect::<Vec<_>>(),
+            ["new"]
+        );
     }
 
     #[test]
     fn swarm_omits_faults_without_effect() {
         let select_fault_kinds = |swarm: Swarm| swarm.select_fault_kinds(Seed(1));
         let everything = create_swarm(5, &["crash", "loss"], 1.0);
-        assert_eq!(select_fault_kinds(everything), ["loss", "crash", "crash", "crash", "crash"]);
-        assert!(select_fault_kinds(Swarm { commands: &[], ..create_swarm(5, &["admin"], 1.0) }).is_empty());
+        assert_eq!(
+            select_fault_kinds(everything),
+            ["loss", "crash", "crash", "crash", "crash"]
+        );
+        assert!(
+            select_fault_kinds(Swarm {
+                commands: &[],
+                ..create_swarm(5, &["admin"], 1.0)
+            })
+            .is_empty()
+        );
         assert_eq!(
             select_fault_kinds(create_swarm(1, &["partition", "pause", "delay"], 1.0)),
             ["delay", "pause"]
@@ -649,10 +862,15 @@ mod tests {
                 let drawn = create_swarm(nodes, &list_fault_names(), 0.5)
                     .generate_random_settings(Seed(seed), &create_scenario_settings());
                 for (kind, settings) in &drawn.faults {
-                    let fault = Fault::from_settings(kind, settings)
-                        .unwrap_or_else(|problem| panic!("{nodes} {seed} {kind}: {}", problem.message));
+                    let fault = Fault::from_settings(kind, settings).unwrap_or_else(|problem| {
+                        panic!("{nodes} {seed} {kind}: {}", problem.message)
+                    });
                     let idle = fault.explain_missing_effect(nodes);
-                    assert!(idle.is_none(), "{nodes} {seed} {kind}: {}", idle.unwrap().message);
+                    assert!(
+                        idle.is_none(),
+                        "{nodes} {seed} {kind}: {}",
+                        idle.unwrap().message
+                    );
                 }
             }
         }
@@ -666,21 +884,48 @@ mod tests {
         let mut single = vec![0u64; all.len()];
         let mut pairs = vec![0u64; all.len() - 1];
         for seed in (0..SEEDS).map(Seed) {
-            let hit = |stream| RandomStream::new(seed, RandomStreamId::Swarm(stream)).chance(swarm.chance);
-            let hits: Vec<bool> = all.iter().map(|(_, generator)| hit(generator.stream)).collect();
-            let kinds = all.iter().zip(&hits).filter(|(_, hit)| **hit).map(|((kind, _), _)| kind.name);
+            let hit = |stream| {
+                RandomStream::new(seed, RandomStreamId::Swarm(stream)).chance(swarm.chance)
+            };
+            let hits: Vec<bool> = all
+                .iter()
+                .map(|(_, generator)| hit(generator.stream))
+                .collect();
+            let kinds = all
+                .iter()
+                .zip(&hits)
+                .filter(|(_, hit)| **hit)
+                .map(|((kind, _), _)| kind.name);
             assert_eq!(swarm.select_fault_kinds(seed), kinds.collect::<Vec<_>>());
-            hits.iter().zip(&mut single).for_each(|(hit, count)| *count += u64::from(*hit));
-            hits.windows(2).zip(&mut pairs).for_each(|(two, count)| *count += u64::from(two[0] && two[1]));
+            hits.iter()
+                .zip(&mut single)
+                .for_each(|(hit, count)| *count += u64::from(*hit));
+            hits.windows(2)
+                .zip(&mut pairs)
+                .for_each(|(two, count)| *count += u64::from(two[0] && two[1]));
         }
         let within = |count: u64, share: f64, sigmas: f64| {
             let sigma = (SEEDS as f64 * share * (1.0 - share)).sqrt();
             (count as f64 - SEEDS as f64 * share).abs() < sigmas * sigma
         };
-        // By chance, the frequency of one generator may deviate by more than three standard deviations.
-        assert!(single.iter().all(|count| within(*count, 0.3, 4.0)), "{single:?}");
-        assert!(single.iter().filter(|count| !within(**count, 0.3, 3.0)).count() <= 1, "{single:?}");
-        assert!(pairs.iter().all(|count| within(*count, 0.09, 4.0)), "{pairs:?}");
+        // By chance, the frequency of one generator may deviate by more than three standard
+        // deviations.
+        assert!(
+            single.iter().all(|count| within(*count, 0.3, 4.0)),
+            "{single:?}"
+        );
+        assert!(
+            single
+                .iter()
+                .filter(|count| !within(**count, 0.3, 3.0))
+                .count()
+                <= 1,
+            "{single:?}"
+        );
+        assert!(
+            pairs.iter().all(|count| within(*count, 0.09, 4.0)),
+            "{pairs:?}"
+        );
     }
 
     #[test]
@@ -689,13 +934,16 @@ mod tests {
             let whole = create_swarm(5, &list_fault_names(), 0.5)
                 .generate_random_settings(seed, &create_scenario_settings());
             for kind in list_fault_names() {
-                let alone =
-                    create_swarm(5, &[kind], 0.5).generate_random_settings(seed, &create_scenario_settings());
+                let alone = create_swarm(5, &[kind], 0.5)
+                    .generate_random_settings(seed, &create_scenario_settings());
                 for fault in &alone.faults {
                     assert!(whole.faults.contains(fault), "{seed} {kind}");
                 }
                 for (key, value) in alone.network.iter() {
-                    assert!(whole.network.iter().any(|drawn| drawn == (key, value)), "{seed} {key}");
+                    assert!(
+                        whole.network.iter().any(|drawn| drawn == (key, value)),
+                        "{seed} {key}"
+                    );
                 }
             }
         }
@@ -718,14 +966,23 @@ mod tests {
 
     #[test]
     fn each_group_of_faults_is_absent_from_a_third_of_the_seeds() {
-        let swarm =
-            Swarm { settings: create_default_settings(), ..create_swarm(5, &list_fault_names(), 1.0) };
-        let seeds: Vec<Vec<&str>> = (0..3_000).map(|seed| swarm.select_fault_kinds(Seed(seed))).collect();
+        let swarm = Swarm {
+            settings: create_default_settings(),
+            ..create_swarm(5, &list_fault_names(), 1.0)
+        };
+        let seeds: Vec<Vec<&str>> = (0..3_000)
+            .map(|seed| swarm.select_fault_kinds(Seed(seed)))
+            .collect();
         for group in list_fault_groups() {
-            let without = seeds.iter().filter(|kinds| !kinds.contains(&group[0])).count();
+            let without = seeds
+                .iter()
+                .filter(|kinds| !kinds.contains(&group[0]))
+                .count();
             assert!((900..1_100).contains(&without), "{group:?} {without}");
             let has_all_or_none = |kinds: &Vec<&str>| {
-                group.iter().all(|kind| kinds.contains(kind) == kinds.contains(&group[0]))
+                group
+                    .iter()
+                    .all(|kind| kinds.contains(kind) == kinds.contains(&group[0]))
             };
             assert!(seeds.iter().all(has_all_or_none), "{group:?}");
         }
@@ -734,8 +991,10 @@ mod tests {
 
     #[test]
     fn random_settings_exclude_incompatible_faults() {
-        const WITH: VariedValue =
-            VariedValue::With(&VariedValue::Count(1), &[("other", VariedValue::Flag(true))]);
+        const WITH: VariedValue = VariedValue::With(
+            &VariedValue::Count(1),
+            &[("other", VariedValue::Flag(true))],
+        );
         const VARIATIONS: &[Variation] = &[Variation {
             key: "entries",
             values: &[WITH],
@@ -743,7 +1002,10 @@ mod tests {
             requiring_faults: &[],
             excluded_faults: &[],
         }];
-        let swarm = Swarm { variations: VARIATIONS, ..create_swarm(5, &list_fault_names(), 1.0) };
+        let swarm = Swarm {
+            variations: VARIATIONS,
+            ..create_swarm(5, &list_fault_names(), 1.0)
+        };
         let mut times = 0;
         for seed in (0..200).map(Seed) {
             let drawn = swarm.generate_random_settings(seed, &create_scenario_settings());

@@ -20,7 +20,10 @@ pub struct History {
 
 impl History {
     pub fn new(events: Vec<Event>) -> Self {
-        History { events, ..History::default() }
+        History {
+            events,
+            ..History::default()
+        }
     }
 
     pub fn file_positions(&self) -> &SourceMap {
@@ -37,18 +40,25 @@ impl History {
 
     #[inline]
     pub(super) fn push(&mut self, place: FilePosition, jepsen_index: Option<u32>, event: Event) {
-        self.origin.add_file_position(self.events.len(), place, jepsen_index);
+        self.origin
+            .add_file_position(self.events.len(), place, jepsen_index);
         self.events.push(event);
     }
 
     pub(super) fn reorder_events(&mut self, order: &[u32]) {
         self.origin.reorder_positions(order, self.events.len());
-        self.events = order.iter().map(|&index| self.events[index as usize].clone()).collect();
+        self.events = order
+            .iter()
+            .map(|&index| self.events[index as usize].clone())
+            .collect();
     }
 
     pub(crate) fn copy_selected_events(&self, indices: &[usize]) -> History {
         let events = indices.iter().map(|&index| self.events[index].clone());
-        History { notation: self.notation.clone(), ..History::new(events.collect()) }
+        History {
+            notation: self.notation.clone(),
+            ..History::new(events.collect())
+        }
     }
 }
 
@@ -70,8 +80,8 @@ pub struct FormatAssumptions {
     pub time_unit: Option<&'static str>,
     /// The fields of Porcupine's operations that the file reader ignored, such as `Input.Version`.
     pub ignored_fields: BTreeSet<String>,
-    /// Counts Porcupine's operations by the error in their `Output`, such as `Err "ErrVersion"`, and by the
-    /// type of event that the file reader assumed for this error.
+    /// Counts Porcupine's operations by the error in their `Output`, such as `Err "ErrVersion"`,
+    /// and by the type of event that the file reader assumed for this error.
     pub errors: BTreeMap<(String, Kind), u64>,
 }
 
@@ -83,7 +93,8 @@ pub struct Event {
     pub f: Function,
     /// If all operations use the same object, events have no keys.
     pub key: Option<Value>,
-    /// An `invoke` event has the argument of its operation. An `ok` event has the result of its operation.
+    /// An `invoke` event has the argument of its operation. An `ok` event has the result of its
+    /// operation.
     pub value: Value,
     pub time: Option<SimTime>,
 }
@@ -204,7 +215,10 @@ impl Recorder {
     /// An operation without a completion counts as `info`.
     pub fn counts(&self) -> OutcomeCounts {
         let open = self.invoked.saturating_sub(self.completed.total());
-        OutcomeCounts { info: self.completed.info + open, ..self.completed }
+        OutcomeCounts {
+            info: self.completed.info + open,
+            ..self.completed
+        }
     }
 
     pub fn finish(self) -> History {
@@ -218,14 +232,17 @@ mod tests {
 
     #[test]
     fn functions_are_parsed_from_their_names() {
-        let names =
-            "read write cas get put append add enqueue dequeue push pop acquire release propose txn drain";
+        let names = "read write cas get put append add enqueue dequeue push pop acquire release \
+             propose txn drain";
         for name in names.split(' ') {
             let function = Function::parse(name);
             assert!(!matches!(function, Function::Other(_)), "{name}");
             assert_eq!(function.name(), name);
         }
-        assert_eq!(Function::parse("transfer"), Function::Other("transfer".into()));
+        assert_eq!(
+            Function::parse("transfer"),
+            Function::Other("transfer".into())
+        );
         assert_eq!(Function::parse("transfer").name(), "transfer");
         assert_eq!(size_of::<Function>(), 16);
     }
@@ -233,11 +250,30 @@ mod tests {
     #[test]
     fn recorder_counts_open_operations_as_info() {
         let mut recorder = Recorder::default();
-        for (process, kind) in [(0, Kind::Invoke), (1, Kind::Invoke), (2, Kind::Invoke), (0, Kind::Ok)] {
+        for (process, kind) in [
+            (0, Kind::Invoke),
+            (1, Kind::Invoke),
+            (2, Kind::Invoke),
+            (0, Kind::Ok),
+        ] {
             let (f, value) = (Function::Write, Value::Int(1));
-            recorder.push(Event { process, kind, f, key: None, value, time: None });
+            recorder.push(Event {
+                process,
+                kind,
+                f,
+                key: None,
+                value,
+                time: None,
+            });
         }
-        assert_eq!(recorder.counts(), OutcomeCounts { ok: 1, fail: 0, info: 2 });
+        assert_eq!(
+            recorder.counts(),
+            OutcomeCounts {
+                ok: 1,
+                fail: 0,
+                info: 2
+            }
+        );
         assert_eq!(recorder.finish().events.len(), 4);
     }
 }

@@ -1,6 +1,7 @@
 //! Histories of client operations, and the formats of history files.
 //!
-//! * [`History`] lists the [`Event`]s that clients observed. The names of event types come from Jepsen.
+//! * [`History`] lists the [`Event`]s that clients observed. The names of event types come from
+//!   Jepsen.
 //! * [`History::operations`] pairs each invocation with its completion.
 //! * [`read`] reads a file in any [`Format`]. [`JsonLines`] reads a large file block by block.
 //! * [`SourceMap`] has the line and column of each event, for error messages.

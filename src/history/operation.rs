@@ -26,8 +26,17 @@ pub struct HistoryOperation {
 
 impl Completion {
     pub fn count_by_outcome(operations: &[HistoryOperation]) -> OutcomeCounts {
-        let of = |outcome| operations.iter().filter(|operation| operation.outcome == outcome).count() as u64;
-        OutcomeCounts { ok: of(Completion::Ok), fail: of(Completion::Fail), info: of(Completion::Info) }
+        let of = |outcome| {
+            operations
+                .iter()
+                .filter(|operation| operation.outcome == outcome)
+                .count() as u64
+        };
+        OutcomeCounts {
+            ok: of(Completion::Ok),
+            fail: of(Completion::Fail),
+            info: of(Completion::Info),
+        }
     }
 }
 
@@ -35,8 +44,10 @@ impl History {
     /// Returns the operations in the order of their invocations.
     pub fn operations(&self) -> Result<Vec<HistoryOperation>, HistoryError> {
         let mut operations: Vec<HistoryOperation> = Vec::with_capacity(self.events.len() / 2);
-        let mut open_operations =
-            OpenOperations { vector_end: self.events.len() as u64, ..OpenOperations::default() };
+        let mut open_operations = OpenOperations {
+            vector_end: self.events.len() as u64,
+            ..OpenOperations::default()
+        };
         for (index, event) in self.events.iter().enumerate() {
             let error = |problem: String| {
                 let process = self.origin.describe_process(event.process);
@@ -48,7 +59,9 @@ impl History {
                     let before = &operations[before];
                     let (f, old) = (shorten_text(&event.f), shorten_text(&before.f));
                     let line = self.origin.find_file_position(before.invoked);
-                    return Err(error(format!("invokes `{f}` while its `{old}` of {line} has not returned")));
+                    return Err(error(format!(
+                        "invokes `{f}` while its `{old}` of {line} has not returned"
+                    )));
                 }
                 operations.push(HistoryOperation::from_invocation(event, index));
                 continue;
@@ -79,7 +92,11 @@ impl OpenOperations {
     #[inline]
     fn find_open_operation(&mut self, process: u64) -> &mut Option<usize> {
         let index = process as usize;
-        if index < self.vector.len() { &mut self.vector[index] } else { self.add_process(process) }
+        if index < self.vector.len() {
+            &mut self.vector[index]
+        } else {
+            self.add_process(process)
+        }
     }
 
     #[cold]
@@ -96,7 +113,16 @@ impl HistoryOperation {
     pub fn from_invocation(event: &Event, index: usize) -> HistoryOperation {
         let (f, key, input) = (event.f.clone(), event.key.clone(), event.value.clone());
         let (process, output, outcome) = (event.process, Value::Nil, Completion::Info);
-        HistoryOperation { process, f, key, input, output, invoked: index, returned: None, outcome }
+        HistoryOperation {
+            process,
+            f,
+            key,
+            input,
+            output,
+            invoked: index,
+            returned: None,
+            outcome,
+        }
     }
 
     pub fn set_completion(&mut self, event: &Event, index: usize) -> Result<(), String> {
@@ -105,8 +131,10 @@ impl HistoryOperation {
             return Err(format!("returns from `{found}` instead of `{expected}`"));
         }
         if event.key.is_some() && event.key != self.key {
-            let [found, expected] = [&event.key, &self.key]
-                .map(|key| key.as_ref().map_or("no key".into(), |key| format!("key {}", shorten_text(key))));
+            let [found, expected] = [&event.key, &self.key].map(|key| {
+                key.as_ref()
+                    .map_or("no key".into(), |key| format!("key {}", shorten_text(key)))
+            });
             return Err(format!("returns with {found} instead of {expected}"));
         }
         self.returned = Some(index);
@@ -132,7 +160,10 @@ mod tests {
     use super::*;
 
     fn parse_operations(text: &str) -> Result<Vec<HistoryOperation>, String> {
-        read_jsonl(text.as_bytes()).unwrap().operations().map_err(|e| e.to_string())
+        read_jsonl(text.as_bytes())
+            .unwrap()
+            .operations()
+            .map_err(|e| e.to_string())
     }
 
     #[test]
@@ -145,24 +176,45 @@ mod tests {
                {"process":2,"type":"invoke","f":"cas","value":[1,2]}"#,
         )
         .unwrap();
-        assert_eq!(Completion::count_by_outcome(&all), OutcomeCounts { ok: 1, fail: 0, info: 2 });
+        assert_eq!(
+            Completion::count_by_outcome(&all),
+            OutcomeCounts {
+                ok: 1,
+                fail: 0,
+                info: 2
+            }
+        );
         assert_eq!((all[0].returned, &all[0].input), (Some(3), &Value::Int(3)));
-        assert_eq!((all[1].returned, &all[1].output, &all[1].key), (Some(2), &3.into(), &Some("x".into())));
+        assert_eq!(
+            (all[1].returned, &all[1].output, &all[1].key),
+            (Some(2), &3.into(), &Some("x".into()))
+        );
         assert_eq!((all[2].returned, all[2].outcome), (None, Completion::Info));
     }
 
     #[test]
     fn process_numbers_may_have_63_bits() {
         let (small, large) = (0_u64, i64::MAX as u64);
-        let event = |process: u64, kind| format!(r#"{{"process":{process},"type":"{kind}","f":"read"}}"#);
-        let all = [event(large, "invoke"), event(small, "invoke"), event(large, "ok"), event(small, "fail")];
+        let event =
+            |process: u64, kind| format!(r#"{{"process":{process},"type":"{kind}","f":"read"}}"#);
+        let all = [
+            event(large, "invoke"),
+            event(small, "invoke"),
+            event(large, "ok"),
+            event(small, "fail"),
+        ];
         let found = parse_operations(&all.join("\n")).unwrap();
         assert_eq!((found[0].process, found[0].returned), (large, Some(2)));
         assert_eq!((found[1].process, found[1].returned), (small, Some(3)));
         for process in [small, large] {
-            let twice = parse_operations(&[event(process, "invoke"), event(process, "invoke")].join("\n"));
+            let twice =
+                parse_operations(&[event(process, "invoke"), event(process, "invoke")].join("\n"));
             assert!(twice.unwrap_err().contains("has not returned"));
-            assert!(parse_operations(&event(process, "ok")).unwrap_err().contains("has no `invoke`"));
+            assert!(
+                parse_operations(&event(process, "ok"))
+                    .unwrap_err()
+                    .contains("has no `invoke`")
+            );
         }
     }
 
@@ -172,7 +224,8 @@ mod tests {
         let cases = [
             (
                 invoke.to_owned(),
-                "line 3, column 1: process 0 invokes `write` while its `write` of line 1, column 1 has",
+                "line 3, column 1: process 0 invokes `write` while its `write` of line 1, column \
+                 1 has",
             ),
             (
                 r#"{"process":1,"type":"ok","f":"read"}"#.into(),

@@ -15,8 +15,20 @@ pub struct HistoryError {
 
 impl fmt::Display for HistoryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let HistoryError { line, column, message } = self;
-        write!(f, "{}: {message}", EventPosition { line: *line, column: *column, index: None })
+        let HistoryError {
+            line,
+            column,
+            message,
+        } = self;
+        write!(
+            f,
+            "{}: {message}",
+            EventPosition {
+                line: *line,
+                column: *column,
+                index: None
+            }
+        )
     }
 }
 
@@ -24,7 +36,8 @@ impl std::error::Error for HistoryError {}
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SourceMap {
-    /// `sources` is empty for files with exactly one event per line and no `:index` or `:final?` fields.
+    /// `sources` is empty for files with exactly one event per line and no `:index` or `:final?`
+    /// fields.
     sources: Vec<SourcePosition>,
     pub(super) process_names: BTreeMap<u64, Text>,
 }
@@ -39,10 +52,18 @@ struct SourcePosition {
 
 impl SourceMap {
     /// Events of a simulated run have no position in a file.
-    pub const EMPTY: &'static SourceMap = &SourceMap { sources: Vec::new(), process_names: BTreeMap::new() };
+    pub const EMPTY: &'static SourceMap = &SourceMap {
+        sources: Vec::new(),
+        process_names: BTreeMap::new(),
+    };
 
     #[inline]
-    pub(super) fn add_file_position(&mut self, index: usize, place: FilePosition, jepsen_index: Option<u32>) {
+    pub(super) fn add_file_position(
+        &mut self,
+        index: usize,
+        place: FilePosition,
+        jepsen_index: Option<u32>,
+    ) {
         let is_plain = place.column == 1 && place.line == index + 1 && jepsen_index.is_none();
         if !is_plain || !self.sources.is_empty() {
             self.store_source_positions(index);
@@ -64,39 +85,65 @@ impl SourceMap {
 
     /// Returns true if the event has Jepsen's field `:final? true`.
     pub(crate) fn is_marked_final(&self, index: usize) -> bool {
-        self.sources.get(index).is_some_and(|source| source.is_final)
+        self.sources
+            .get(index)
+            .is_some_and(|source| source.is_final)
     }
 
     #[inline]
     fn store_source_positions(&mut self, count: usize) {
         if self.sources.is_empty() {
-            let plain = |line| SourcePosition { line, column: 1, jepsen_index: None, is_final: false };
+            let plain = |line| SourcePosition {
+                line,
+                column: 1,
+                jepsen_index: None,
+                is_final: false,
+            };
             self.sources.extend((1..=count as u32).map(plain));
         }
     }
 
     pub(super) fn reorder_positions(&mut self, order: &[u32], count: usize) {
         self.store_source_positions(count);
-        self.sources = order.iter().map(|&index| self.sources[index as usize]).collect();
+        self.sources = order
+            .iter()
+            .map(|&index| self.sources[index as usize])
+            .collect();
     }
 
     pub(super) fn find_file_position(&self, index: usize) -> FilePosition {
-        let stored = self.sources.get(index).map(|source| [source.line as usize, source.column as usize]);
+        let stored = self
+            .sources
+            .get(index)
+            .map(|source| [source.line as usize, source.column as usize]);
         let [line, column] = stored.unwrap_or([index + 1, 1]);
         FilePosition { line, column }
     }
 
     pub fn locate_event(&self, index: usize) -> EventPosition {
         let FilePosition { line, column } = self.find_file_position(index);
-        let is_on_line = |at: usize| self.sources.get(at).is_some_and(|source| source.line as usize == line);
+        let is_on_line = |at: usize| {
+            self.sources
+                .get(at)
+                .is_some_and(|source| source.line as usize == line)
+        };
         let shares_line = is_on_line(index.wrapping_sub(1)) || is_on_line(index + 1);
-        let jepsen_index = self.sources.get(index).and_then(|source| source.jepsen_index);
-        EventPosition { line, column: shares_line.then_some(column), index: jepsen_index }
+        let jepsen_index = self
+            .sources
+            .get(index)
+            .and_then(|source| source.jepsen_index);
+        EventPosition {
+            line,
+            column: shares_line.then_some(column),
+            index: jepsen_index,
+        }
     }
 
     /// Returns the description of a process, such as `process 3` or `process client-a`.
     pub fn describe_process(&self, number: u64) -> String {
-        let name = self.find_process_name(number).map_or_else(|| number.to_string(), shorten_text);
+        let name = self
+            .find_process_name(number)
+            .map_or_else(|| number.to_string(), shorten_text);
         format!("process {name}")
     }
 
@@ -117,8 +164,10 @@ pub struct EventPosition {
 impl fmt::Display for EventPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {}", self.line)?;
-        self.column.map_or(Ok(()), |column| write!(f, ", column {column}"))?;
-        self.index.map_or(Ok(()), |index| write!(f, " (:index {index})"))
+        self.column
+            .map_or(Ok(()), |column| write!(f, ", column {column}"))?;
+        self.index
+            .map_or(Ok(()), |index| write!(f, " (:index {index})"))
     }
 }
 
@@ -135,11 +184,18 @@ impl FilePosition {
     pub(super) fn advance_past_text(self, passed: &[u8]) -> FilePosition {
         let line = self.line + passed.iter().filter(|&&byte| byte == b'\n').count();
         let newline = passed.iter().rposition(|&byte| byte == b'\n');
-        FilePosition { line, column: newline.map_or(self.column + passed.len(), |at| passed.len() - at) }
+        FilePosition {
+            line,
+            column: newline.map_or(self.column + passed.len(), |at| passed.len() - at),
+        }
     }
 
     pub(super) fn create_error(self, message: String) -> HistoryError {
-        HistoryError { line: self.line, column: Some(self.column), message }
+        HistoryError {
+            line: self.line,
+            column: Some(self.column),
+            message,
+        }
     }
 }
 
@@ -171,33 +227,46 @@ pub(super) type ParseResult<T = ()> = Result<T, Box<ParseError>>;
 
 #[cold]
 pub(super) fn reject_at<T>(offset: usize, message: impl Into<String>) -> ParseResult<T> {
-    Err(Box::new(ParseError { offset, message: message.into() }))
+    Err(Box::new(ParseError {
+        offset,
+        message: message.into(),
+    }))
 }
 
 impl ParseError {
     pub(super) fn into_history_error(self, file: &str) -> HistoryError {
-        FilePosition::START.advance_past_text(&file.as_bytes()[..self.offset]).create_error(self.message)
+        FilePosition::START
+            .advance_past_text(&file.as_bytes()[..self.offset])
+            .create_error(self.message)
     }
 }
 
 pub fn find_similar_name<'a>(wrong: &str, names: &[&'a str]) -> Option<&'a str> {
     let distance = |name: &str| strsim::damerau_levenshtein(wrong, name);
     let best = names.iter().copied().min_by_key(|name| distance(name))?;
-    // If more than a third of the letters differ, `best` is probably not the name that the user meant.
+    // If more than a third of the letters differ, `best` is probably not the name that the user
+    // meant.
     (distance(best) <= best.len().div_ceil(3)).then_some(best)
 }
 
 pub(super) fn suggest_similar_name(wrong: &str, names: &[&str]) -> String {
-    find_similar_name(wrong, names).map_or(String::new(), |name| format!("; did you mean `{name}`?"))
+    find_similar_name(wrong, names)
+        .map_or(String::new(), |name| format!("; did you mean `{name}`?"))
 }
 
 pub(crate) fn suggest_valid_names(names: &[&str], found: &str) -> String {
-    format!("expected one of {}{}", names.join(", "), suggest_similar_name(found, names))
+    format!(
+        "expected one of {}{}",
+        names.join(", "),
+        suggest_similar_name(found, names)
+    )
 }
 
 pub(super) fn excerpt(text: &str) -> String {
     const LENGTH_MAX: usize = 40;
-    text.char_indices().nth(LENGTH_MAX).map_or(text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+    text.char_indices()
+        .nth(LENGTH_MAX)
+        .map_or(text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }
 
 #[cfg(test)]
@@ -222,11 +291,23 @@ mod tests {
 
     #[test]
     fn event_positions_show_line_column_and_jepsen_index() {
-        let mixed = create_source_map(&[(1, 1, None), (3, 2, Some(40)), (3, 60, None), (9, 5, Some(41))]);
-        let references: Vec<String> = (0..4).map(|index| mixed.locate_event(index).to_string()).collect();
+        let mixed = create_source_map(&[
+            (1, 1, None),
+            (3, 2, Some(40)),
+            (3, 60, None),
+            (9, 5, Some(41)),
+        ]);
+        let references: Vec<String> = (0..4)
+            .map(|index| mixed.locate_event(index).to_string())
+            .collect();
         assert_eq!(
             references,
-            ["line 1", "line 3, column 2 (:index 40)", "line 3, column 60", "line 9 (:index 41)"]
+            [
+                "line 1",
+                "line 3, column 2 (:index 40)",
+                "line 3, column 60",
+                "line 9 (:index 41)"
+            ]
         );
     }
 
@@ -244,12 +325,18 @@ mod tests {
         origin.process_names.insert(5, "client-b".into());
         origin.process_names.insert(2, "client-a".into());
         assert_eq!(origin.describe_process(5), "process client-b");
-        assert_eq!((origin.find_process_name(2), origin.find_process_name(3)), (Some("client-a"), None));
+        assert_eq!(
+            (origin.find_process_name(2), origin.find_process_name(3)),
+            (Some("client-a"), None)
+        );
     }
 
     #[test]
     fn only_similar_names_are_suggested() {
-        assert_eq!(find_similar_name("invok", &["invoke", "ok", "info"]), Some("invoke"));
+        assert_eq!(
+            find_similar_name("invok", &["invoke", "ok", "info"]),
+            Some("invoke")
+        );
         assert_eq!(find_similar_name("zebra", &["invoke", "ok", "info"]), None);
         assert_eq!(find_similar_name("ok", &[]), None);
     }

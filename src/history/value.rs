@@ -38,7 +38,11 @@ impl Value {
     }
 
     pub fn as_pair(&self) -> Option<(&Value, &Value)> {
-        if let [first, second] = self.elements_of_list() { Some((first, second)) } else { None }
+        if let [first, second] = self.elements_of_list() {
+            Some((first, second))
+        } else {
+            None
+        }
     }
 
     pub fn is_nil(&self) -> bool {
@@ -46,7 +50,11 @@ impl Value {
     }
 
     pub(crate) fn elements_of_list(&self) -> &[Value] {
-        if let Value::List(elements) = self { elements } else { &[] }
+        if let Value::List(elements) = self {
+            elements
+        } else {
+            &[]
+        }
     }
 
     pub(super) fn contains_map(&self) -> bool {
@@ -70,17 +78,24 @@ impl Map {
     pub fn new(mut entries: Vec<(Value, Value)>) -> Result<Map, String> {
         if let Some((key, _)) = entries.iter().find(|(key, _)| key.contains_map()) {
             let key = excerpt(&key.to_string());
-            return Err(format!("the key {key} contains a map, which is not allowed in a key"));
+            return Err(format!(
+                "the key {key} contains a map, which is not allowed in a key"
+            ));
         }
         entries.sort_by(|(a, _), (b, _)| a.cmp(b));
         match entries.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            Some(pair) => Err(format!("the key {} occurs twice", excerpt(&pair[0].0.to_string()))),
+            Some(pair) => Err(format!(
+                "the key {} occurs twice",
+                excerpt(&pair[0].0.to_string())
+            )),
             None => Ok(SharedSlice(Arc::new(entries.into()))),
         }
     }
 
     pub fn get_by_key(&self, key: &Value) -> Option<&Value> {
-        self.binary_search_by(|(other, _)| other.cmp(key)).ok().map(|at| &self[at].1)
+        self.binary_search_by(|(other, _)| other.cmp(key))
+            .ok()
+            .map(|at| &self[at].1)
     }
 }
 
@@ -117,7 +132,9 @@ impl fmt::Display for Value {
             Value::Bool(truth) => write!(f, "{truth}"),
             Value::Int(number) => write!(f, "{number}"),
             Value::Text(text) => write_quoted_string(text, f),
-            Value::List(list) => write_items(list.iter(), ["[", ",", "]"], f, |item, f| write!(f, "{item}")),
+            Value::List(list) => write_items(list.iter(), ["[", ",", "]"], f, |item, f| {
+                write!(f, "{item}")
+            }),
             Value::Map(map) => write_items(map.iter(), ["{", ",", "}"], f, |(key, value), f| {
                 write_quoted_string(&key.to_json_key(), f)?;
                 write!(f, ":{value}")
@@ -197,7 +214,10 @@ impl<'a, T: Into<Cow<'a, str>>> From<T> for Text {
         }
         let mut bytes = [0; SHORT_MAX];
         bytes[..text.len()].copy_from_slice(text.as_bytes());
-        Text(CompactStringStorage::Short { length: text.len() as u8, bytes })
+        Text(CompactStringStorage::Short {
+            length: text.len() as u8,
+            bytes,
+        })
     }
 }
 
@@ -247,15 +267,28 @@ mod tests {
 
     #[test]
     fn values_are_printed_as_json() {
-        let list: Value = vec![Value::Nil, Value::Bool(true), "a\"\n\u{1}é".into(), (-3).into()].into();
+        let list: Value = vec![
+            Value::Nil,
+            Value::Bool(true),
+            "a\"\n\u{1}é".into(),
+            (-3).into(),
+        ]
+        .into();
         assert_eq!(list.to_string(), r#"[null,true,"a\"\n\u0001é",-3]"#);
-        assert_eq!(Value::new_pair(1.into(), 2.into()).as_pair(), Some((&1.into(), &2.into())));
+        assert_eq!(
+            Value::new_pair(1.into(), 2.into()).as_pair(),
+            Some((&1.into(), &2.into()))
+        );
         assert_eq!(list.as_pair(), None);
     }
 
     #[test]
     fn map_keys_are_sorted_and_keep_their_type() {
-        let entries = [("b".into(), 1.into()), (7.into(), Value::Nil), ("7".into(), 2.into())];
+        let entries = [
+            ("b".into(), 1.into()),
+            (7.into(), Value::Nil),
+            ("7".into(), 2.into()),
+        ];
         let map = Map::new(entries.to_vec()).unwrap();
         assert_eq!(map.get_by_key(&"7".into()), Some(&2.into()));
         assert_eq!(map.get_by_key(&8.into()), None);
@@ -270,14 +303,23 @@ mod tests {
         assert_eq!(error, "the key 1 occurs twice");
         let map = Value::Map(Map::new(Vec::new()).unwrap());
         let error = Map::new(vec![(vec![map].into(), 1.into())]).unwrap_err();
-        assert_eq!(error, "the key [{}] contains a map, which is not allowed in a key");
+        assert_eq!(
+            error,
+            "the key [{}] contains a map, which is not allowed in a key"
+        );
     }
 
     #[test]
     fn long_values_are_shortened() {
         let shorten_value = |text: String| Value::from(text.as_str()).to_short_text();
-        assert_eq!(shorten_value("é".repeat(58)), format!("\"{}\"", "é".repeat(58)));
-        assert_eq!(shorten_value("é".repeat(59)), format!("\"{}…", "é".repeat(59)));
+        assert_eq!(
+            shorten_value("é".repeat(58)),
+            format!("\"{}\"", "é".repeat(58))
+        );
+        assert_eq!(
+            shorten_value("é".repeat(59)),
+            format!("\"{}…", "é".repeat(59))
+        );
         assert_eq!(shorten_text("a\u{1b}[31m\n"), "a\\u{1b}[31m\\n");
         let list = Value::from(vec![Value::from("x".repeat(70_000).as_str()); 3]);
         assert_eq!(list.to_short_text(), format!("[\"{}…", "x".repeat(58)));
@@ -285,7 +327,14 @@ mod tests {
 
     #[test]
     fn values_and_compact_strings_have_16_bytes() {
-        assert_eq!((size_of::<Value>(), size_of::<Option<Value>>(), size_of::<Text>()), (16, 16, 16));
+        assert_eq!(
+            (
+                size_of::<Value>(),
+                size_of::<Option<Value>>(),
+                size_of::<Text>()
+            ),
+            (16, 16, 16)
+        );
     }
 
     quickcheck::quickcheck! {

@@ -14,19 +14,28 @@ pub struct Cause {
     pub kind: &'static str,
     /// The nodes have their ids in the cluster, not those in their role or group.
     pub nodes: Vec<NodeId>,
-    /// The earlier observations that the violating observation contradicts. Only a run that records a timeline
-    /// has them.
+    /// The earlier observations that the violating observation contradicts. Only a run that records
+    /// a timeline has them.
     pub clashes: Vec<ObservationId>,
     pub(crate) panic: Option<CaughtPanic>,
 }
 
 impl Cause {
     pub fn new(check: &'static str, kind: &'static str) -> Self {
-        Cause { check, kind, nodes: Vec::new(), clashes: Vec::new(), panic: None }
+        Cause {
+            check,
+            kind,
+            nodes: Vec::new(),
+            clashes: Vec::new(),
+            panic: None,
+        }
     }
 
     pub(crate) fn of_panic(check: &'static str, panic: CaughtPanic) -> Self {
-        Cause { panic: Some(panic), ..Cause::new(check, check) }
+        Cause {
+            panic: Some(panic),
+            ..Cause::new(check, check)
+        }
     }
 
     #[must_use]
@@ -34,10 +43,13 @@ impl Cause {
         Cause { nodes, ..self }
     }
 
-    /// Two failures are the same failure if this name is equal. It has no comma, quote or line break. The kind of
-    /// a panic is its place in the source code.
+    /// Two failures are the same failure if this name is equal. It has no comma, quote or line
+    /// break. The kind of a panic is its place in the source code.
     pub fn name_failure_kind(&self) -> String {
-        let location = self.panic.as_ref().and_then(|panic| panic.location.as_deref());
+        let location = self
+            .panic
+            .as_ref()
+            .and_then(|panic| panic.location.as_deref());
         let name = format!("{}/{}", self.check, location.unwrap_or(self.kind));
         name.replace([',', '"', '\n', '\r'], "_")
     }
@@ -60,7 +72,8 @@ impl fmt::Display for CaughtPanic {
 }
 
 /// What an invariant knows when it detects a violation. See the [example](super::Observations).
-// The box keeps `Result<(), Evidence>` in a register, because each observation passes through several checks.
+// The box keeps `Result<(), Evidence>` in a register, because each observation passes through
+// several checks.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Evidence(Box<EvidenceParts>);
 
@@ -73,12 +86,17 @@ struct EvidenceParts {
 }
 
 impl Evidence {
-    /// `kind` names one way in which the invariant can fail, such as `two-leaders`. Sweeps group failures by their
-    /// kind, and `atropos shrink` preserves it. Only people read `message`.
+    /// `kind` names one way in which the invariant can fail, such as `two-leaders`. Sweeps group
+    /// failures by their kind, and `atropos shrink` preserves it. Only people read `message`.
     #[cold]
     pub fn new(kind: &'static str, message: impl Into<String>) -> Self {
         let message = message.into();
-        Evidence(Box::new(EvidenceParts { kind, message, nodes: Vec::new(), clashes: Vec::new() }))
+        Evidence(Box::new(EvidenceParts {
+            kind,
+            message,
+            nodes: Vec::new(),
+            clashes: Vec::new(),
+        }))
     }
 
     /// Adds the nodes that the violation is about, with the ids that the monitor receives.
@@ -92,7 +110,8 @@ impl Evidence {
         self
     }
 
-    /// Adds an earlier observation that the current one contradicts. The explanation of the failure shows both.
+    /// Adds an earlier observation that the current one contradicts. The explanation of the failure
+    /// shows both.
     #[must_use]
     pub fn with_clash(mut self, observation: Option<ObservationId>) -> Self {
         self.0.clashes.extend(observation);
@@ -100,7 +119,19 @@ impl Evidence {
     }
 
     pub(super) fn into_message_and_cause(self, check: &'static str) -> (String, Cause) {
-        let EvidenceParts { kind, message, nodes, clashes } = *self.0;
-        (message, Cause { nodes, clashes, ..Cause::new(check, kind) })
+        let EvidenceParts {
+            kind,
+            message,
+            nodes,
+            clashes,
+        } = *self.0;
+        (
+            message,
+            Cause {
+                nodes,
+                clashes,
+                ..Cause::new(check, kind)
+            },
+        )
     }
 }

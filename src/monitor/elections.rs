@@ -4,7 +4,8 @@ use super::log::RemovedEntry;
 use super::{LogEvent, Role};
 use crate::base::{NodeId, SimDuration, SimTime};
 
-/// The measurement starts at the first leader crash, or at the start of the run if no leader crashes.
+/// The measurement starts at the first leader crash, or at the start of the run if no leader
+/// crashes.
 ///
 /// ```text
 /// 5 s  the leader crashes                    since = 5 s
@@ -39,19 +40,34 @@ pub(super) struct ElectionTracker {
 impl ElectionTracker {
     pub(super) fn new(nodes: u32) -> Self {
         let (is_running, leaders) = (vec![true; nodes as usize], vec![None; nodes as usize]);
-        ElectionTracker { is_running, leaders, ..ElectionTracker::default() }
+        ElectionTracker {
+            is_running,
+            leaders,
+            ..ElectionTracker::default()
+        }
     }
 
     pub(super) fn observe(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
         match *event {
             LogEvent::Recovered => self.is_running[node.index()] = true,
-            LogEvent::Role { role: Role::Stopped, .. } => self.on_node_stopped(at, node),
-            LogEvent::Role { term, .. } if self.leader.is_some_and(|(_, latest)| term <= latest) => {}
-            LogEvent::Role { role: Role::Candidate, term } => {
-                let is_split = term > *self.first_term.get_or_insert(term) && self.election.elected.is_none();
+            LogEvent::Role {
+                role: Role::Stopped,
+                ..
+            } => self.on_node_stopped(at, node),
+            LogEvent::Role { term, .. }
+                if self.leader.is_some_and(|(_, latest)| term <= latest) => {}
+            LogEvent::Role {
+                role: Role::Candidate,
+                term,
+            } => {
+                let is_split =
+                    term > *self.first_term.get_or_insert(term) && self.election.elected.is_none();
                 self.election.split = self.election.split.or(is_split.then_some(true));
             }
-            LogEvent::Role { role: Role::Leader, term } => {
+            LogEvent::Role {
+                role: Role::Leader,
+                term,
+            } => {
                 self.leader = Some((node, term));
                 if self.election.elected.is_none() {
                     self.election.leader = Some(node);
@@ -70,7 +86,11 @@ impl ElectionTracker {
 
     pub(super) fn on_crash(&mut self, at: SimTime, node: NodeId) {
         if self.leader.is_some_and(|(leader, _)| leader == node) && !self.election.after_crash {
-            self.election = Election { since: at, after_crash: true, ..Election::default() };
+            self.election = Election {
+                since: at,
+                after_crash: true,
+                ..Election::default()
+            };
             self.first_term = None;
         }
         self.on_node_stopped(at, node);
@@ -82,10 +102,18 @@ impl ElectionTracker {
     }
 
     fn record_time_until_all_follow_leader(&mut self, at: SimTime) {
-        let Election { since, elected, followed, .. } = self.election;
-        let Some((leader, _)) = self.leader else { return };
+        let Election {
+            since,
+            elected,
+            followed,
+            ..
+        } = self.election;
+        let Some((leader, _)) = self.leader else {
+            return;
+        };
         let is_awaited = elected.is_some() && followed.is_none();
-        let agrees = |i: usize| !self.is_running[i] || i == leader.index() || self.leaders[i] == self.leader;
+        let agrees =
+            |i: usize| !self.is_running[i] || i == leader.index() || self.leaders[i] == self.leader;
         if is_awaited && self.is_running[leader.index()] && (0..self.leaders.len()).all(agrees) {
             self.election.followed = Some(at.since(since));
         }
@@ -141,11 +169,23 @@ pub(super) struct EventCounter {
 
 impl EventCounter {
     pub(super) fn new(nodes: u32) -> Self {
-        let (roles, has_just_started) = (vec![Role::Follower; nodes as usize], vec![false; nodes as usize]);
-        EventCounter { roles, has_just_started, ..EventCounter::default() }
+        let (roles, has_just_started) = (
+            vec![Role::Follower; nodes as usize],
+            vec![false; nodes as usize],
+        );
+        EventCounter {
+            roles,
+            has_just_started,
+            ..EventCounter::default()
+        }
     }
 
-    pub(super) fn count_node_event(&mut self, node: NodeId, event: &LogEvent, removed: Option<RemovedEntry>) {
+    pub(super) fn count_node_event(
+        &mut self,
+        node: NodeId,
+        event: &LogEvent,
+        removed: Option<RemovedEntry>,
+    ) {
         let is_first = self.is_first_event_after_boot(node, matches!(event, LogEvent::Recovered));
         let is_leader = self.roles[node.index()] == Role::Leader;
         match *event {
@@ -153,7 +193,8 @@ impl EventCounter {
             LogEvent::Restored { .. } => self.events.snapshots_installed += u64::from(!is_first),
             LogEvent::Configured { .. } => self.events.member_changes += u64::from(is_leader),
             LogEvent::Appended { term, .. } => {
-                self.events.conflicts += u64::from(removed.is_some_and(|removed| removed.term != term));
+                self.events.conflicts +=
+                    u64::from(removed.is_some_and(|removed| removed.term != term));
             }
             _ => {}
         }
@@ -170,7 +211,8 @@ impl EventCounter {
         let before = std::mem::replace(&mut self.roles[node.index()], role);
         let events = &mut self.events;
         events.elections += u64::from(role == Role::Candidate);
-        events.repeated_elections += u64::from((before, role) == (Role::Candidate, Role::Candidate));
+        events.repeated_elections +=
+            u64::from((before, role) == (Role::Candidate, Role::Candidate));
         events.leaders_deposed += u64::from((before, role) == (Role::Leader, Role::Follower));
     }
 }
@@ -188,7 +230,10 @@ mod tests {
     }
 
     fn new_follower_event(leader: u32, term: u64) -> LogEventOrCrash {
-        Some(LogEvent::Follows { leader: NodeId(leader), term })
+        Some(LogEvent::Follows {
+            leader: NodeId(leader),
+            term,
+        })
     }
 
     fn measure_election(steps: Vec<(u32, LogEventOrCrash)>) -> Election {
@@ -206,15 +251,26 @@ mod tests {
     fn summarize_election(
         steps: Vec<(u32, LogEventOrCrash)>,
     ) -> (u64, Option<u64>, Option<u64>, Option<bool>) {
-        let (Election { since, elected, followed, split, .. }, ns) =
-            (measure_election(steps), SimDuration::as_ns);
+        let (
+            Election {
+                since,
+                elected,
+                followed,
+                split,
+                ..
+            },
+            ns,
+        ) = (measure_election(steps), SimDuration::as_ns);
         (since.as_ns(), elected.map(ns), followed.map(ns), split)
     }
 
     #[test]
     fn first_election_is_measured_from_start_of_run() {
         assert_eq!(summarize_election(vec![]), (0, None, None, None));
-        assert_eq!(summarize_election(vec![(0, new_role_event(Role::Candidate, 1))]), (0, None, None, None));
+        assert_eq!(
+            summarize_election(vec![(0, new_role_event(Role::Candidate, 1))]),
+            (0, None, None, None)
+        );
         let elected = || {
             vec![
                 (0, new_role_event(Role::Candidate, 1)),
@@ -222,7 +278,11 @@ mod tests {
                 (1, new_follower_event(0, 1)),
             ]
         };
-        assert_eq!(summarize_election(elected()), (0, Some(2), None, Some(false)), "n2 does not follow yet");
+        assert_eq!(
+            summarize_election(elected()),
+            (0, Some(2), None, Some(false)),
+            "n2 does not follow yet"
+        );
         let mut steps = elected();
         steps.push((2, new_follower_event(0, 1)));
         steps.extend([
@@ -239,9 +299,18 @@ mod tests {
 
     #[test]
     fn election_is_split_if_its_first_term_has_no_leader() {
-        let stand = || vec![(0, new_role_event(Role::Candidate, 1)), (1, new_role_event(Role::Candidate, 1))];
-        let again =
-            || stand().into_iter().chain([(1, new_role_event(Role::Candidate, 2))]).collect::<Vec<_>>();
+        let stand = || {
+            vec![
+                (0, new_role_event(Role::Candidate, 1)),
+                (1, new_role_event(Role::Candidate, 1)),
+            ]
+        };
+        let again = || {
+            stand()
+                .into_iter()
+                .chain([(1, new_role_event(Role::Candidate, 2))])
+                .collect::<Vec<_>>()
+        };
         assert_eq!(summarize_election(stand()), (0, None, None, None));
         assert_eq!(summarize_election(again()), (0, None, None, Some(true)));
         let with = |leader| again().into_iter().chain([leader]).collect();
@@ -275,20 +344,33 @@ mod tests {
             (summarize_election(steps()), found.after_crash, found.leader),
             (expected, true, Some(NodeId(1)))
         );
-        let again = steps().into_iter().chain([(1, CRASH), (2, new_role_event(Role::Leader, 3))]).collect();
+        let again = steps()
+            .into_iter()
+            .chain([(1, CRASH), (2, new_role_event(Role::Leader, 3))])
+            .collect();
         assert_eq!(summarize_election(again), expected);
     }
 
     #[test]
     fn only_running_nodes_must_follow_the_leader() {
-        let steps = vec![(2, CRASH), (0, new_role_event(Role::Leader, 1)), (1, new_follower_event(0, 1))];
-        assert_eq!(summarize_election(steps), (0, Some(2), Some(3), Some(false)));
+        let steps = vec![
+            (2, CRASH),
+            (0, new_role_event(Role::Leader, 1)),
+            (1, new_follower_event(0, 1)),
+        ];
+        assert_eq!(
+            summarize_election(steps),
+            (0, Some(2), Some(3), Some(false))
+        );
         let steps = vec![
             (0, new_role_event(Role::Leader, 1)),
             (1, new_follower_event(0, 1)),
             (2, new_role_event(Role::Stopped, 1)),
         ];
-        assert_eq!(summarize_election(steps), (0, Some(1), Some(3), Some(false)));
+        assert_eq!(
+            summarize_election(steps),
+            (0, Some(1), Some(3), Some(false))
+        );
         let steps = vec![
             (0, new_role_event(Role::Leader, 2)),
             (1, new_follower_event(2, 1)),
@@ -301,7 +383,11 @@ mod tests {
     fn protocol_events_are_counted() {
         let mut monitors = LogMonitors::new(2);
         let new_role_event = |role| LogEvent::Role { role, term: 1 };
-        let appended = |index, term| LogEvent::Appended { index, term, digest: term };
+        let appended = |index, term| LogEvent::Appended {
+            index,
+            term,
+            digest: term,
+        };
         for (node, event, expected) in [
             (0, new_role_event(Role::Candidate), [1, 0, 0, 0, 0, 0]),
             (1, new_role_event(Role::Candidate), [2, 0, 0, 0, 0, 0]),
@@ -316,16 +402,49 @@ mod tests {
             (1, LogEvent::Recovered, [3, 1, 1, 1, 0, 0]),
             (1, new_role_event(Role::Candidate), [4, 1, 1, 1, 0, 0]),
             (1, new_role_event(Role::Leader), [4, 1, 1, 1, 0, 0]),
-            (1, LogEvent::Configured { index: 1, committed: 0 }, [4, 1, 1, 1, 1, 0]),
-            (0, LogEvent::Configured { index: 1, committed: 0 }, [4, 1, 1, 1, 1, 0]),
-            (0, LogEvent::Restored { index: 0, term: 0, state: 0 }, [4, 1, 1, 1, 1, 1]),
+            (
+                1,
+                LogEvent::Configured {
+                    index: 1,
+                    committed: 0,
+                },
+                [4, 1, 1, 1, 1, 0],
+            ),
+            (
+                0,
+                LogEvent::Configured {
+                    index: 1,
+                    committed: 0,
+                },
+                [4, 1, 1, 1, 1, 0],
+            ),
+            (
+                0,
+                LogEvent::Restored {
+                    index: 0,
+                    term: 0,
+                    state: 0,
+                },
+                [4, 1, 1, 1, 1, 1],
+            ),
             (0, LogEvent::Recovered, [4, 1, 1, 1, 1, 1]),
-            (0, LogEvent::Restored { index: 0, term: 0, state: 0 }, [4, 1, 1, 1, 1, 1]),
+            (
+                0,
+                LogEvent::Restored {
+                    index: 0,
+                    term: 0,
+                    state: 0,
+                },
+                [4, 1, 1, 1, 1, 1],
+            ),
             (1, LogEvent::Recovered, [4, 1, 1, 1, 1, 1]),
             (1, new_role_event(Role::Follower), [4, 1, 1, 1, 1, 1]),
         ] {
             monitors.observe(SimTime::ZERO, NodeId(node), &event);
-            let found = monitors.protocol_events().list_counters().map(|(_, count)| count);
+            let found = monitors
+                .protocol_events()
+                .list_counters()
+                .map(|(_, count)| count);
             assert_eq!(found, expected, "{event:?} of n{node}");
         }
     }

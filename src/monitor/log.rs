@@ -1,13 +1,13 @@
 //! Invariants of a replicated log with terms and leaders.
 //!
-//! [`LogMonitors`] reconstructs the log of each node. The macro `invariants!` lists all invariants. The type of
-//! an invariant contains its name, its documentation and its state.
+//! [`LogMonitors`] reconstructs the log of each node. The macro `invariants!` lists all invariants.
+//! The type of an invariant contains its name, its documentation and its state.
 
 use super::elections::{ElectionTracker, EventCounter};
 use super::state_machines::{ReplicaEquality, StateMachineSafety};
 use super::{
-    Election, Evidence, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents, Violations,
-    ensure,
+    Election, Evidence, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents,
+    Violations, ensure,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, HashTable, NodeId, SimTime};
@@ -37,7 +37,12 @@ pub enum LogEvent {
     /// The leader of `term` advanced its commit index to `index`.
     Committed { index: u64, term: u64 },
     /// A node applied an entry to its state machine.
-    Applied { index: u64, term: u64, digest: u64, state: u64 },
+    Applied {
+        index: u64,
+        term: u64,
+        digest: u64,
+        state: u64,
+    },
     /// A node appended a membership change. `committed` is the commit index of the node.
     Configured { index: u64, committed: u64 },
     /// A snapshot replaced the state machine and the entire log of a node.
@@ -59,8 +64,8 @@ pub struct LogMonitors {
 
 /// The last entry of a snapshot, if a crash has discarded the reports of this entry.
 ///
-/// The only voter of a cluster appends, commits and compacts an entry in one handler. Its reports wait for the sync
-/// of all these writes, but the snapshot can survive a crash before that sync.
+/// The only voter of a cluster appends, commits and compacts an entry in one handler. Its reports
+/// wait for the sync of all these writes, but the snapshot can survive a crash before that sync.
 #[derive(Clone, Copy, Debug)]
 struct UnreportedEntry {
     index: u64,
@@ -73,7 +78,10 @@ impl LogMonitors {
     pub const CHECKS: &'static [CheckSpec] = Invariants::CHECKS;
 
     pub fn new(nodes: u32) -> Self {
-        let (logs, invariants) = (vec![NodeLog::default(); nodes as usize], Invariants::new(nodes));
+        let (logs, invariants) = (
+            vec![NodeLog::default(); nodes as usize],
+            Invariants::new(nodes),
+        );
         let (events, election) = (EventCounter::new(nodes), ElectionTracker::new(nodes));
         let violations = Violations::new(Self::CHECKS);
         LogMonitors {
@@ -92,12 +100,16 @@ impl LogMonitors {
     #[inline]
     fn update_log(&mut self, node: NodeId, event: &LogEvent) -> Result<(), Evidence> {
         let restored_prefix = match *event {
-            LogEvent::Restored { index, term, state } => self.find_snapshot_prefix(node, index, term, state),
+            LogEvent::Restored { index, term, state } => {
+                self.find_snapshot_prefix(node, index, term, state)
+            }
             _ => None,
         };
         let log = &mut self.logs[node.index()];
         if let Err((kind, problem)) = log.apply(event, restored_prefix) {
-            let last_change = self.earlier.find_last(|other, event| other == node && event.changes_log());
+            let last_change = self
+                .earlier
+                .find_last(|other, event| other == node && event.changes_log());
             return Err(Evidence::new(kind, format!("{node} {problem}"))
                 .with_nodes([node])
                 .with_clash(last_change));
@@ -105,8 +117,10 @@ impl LogMonitors {
 
         // A new member may receive the entries that the snapshot covers.
         if let LogEvent::Appended { index, term, .. } = *event
-            && let Some(unreported) =
-                self.unreported.iter().find(|one| (one.index, one.term) == (index, term))
+            && let Some(unreported) = self
+                .unreported
+                .iter()
+                .find(|one| (one.index, one.term) == (index, term))
             && let Some(entry) = log.entries.last_mut()
         {
             entry.prefix = unreported.prefix;
@@ -114,22 +128,47 @@ impl LogMonitors {
         Ok(())
     }
 
-    /// Returns the hash of the log up to the last entry of a snapshot, because `Restored` events do not contain it.
+    /// Returns the hash of the log up to the last entry of a snapshot, because `Restored` events do
+    /// not contain it.
     #[cold]
-    fn find_snapshot_prefix(&mut self, node: NodeId, index: u64, term: u64, state: u64) -> Option<u64> {
-        let Invariants { leader_completeness, log_matching, election_safety, .. } = &self.invariants;
-        let committed = leader_completeness.find_committed_entry(index).filter(|_| !self.may_lose_commits);
+    fn find_snapshot_prefix(
+        &mut self,
+        node: NodeId,
+        index: u64,
+        term: u64,
+        state: u64,
+    ) -> Option<u64> {
+        let Invariants {
+            leader_completeness,
+            log_matching,
+            election_safety,
+            ..
+        } = &self.invariants;
+        let committed = leader_completeness
+            .find_committed_entry(index)
+            .filter(|_| !self.may_lose_commits);
         let appended = log_matching.find_first_holder(index, term);
-        let unreported = self.unreported.iter().find(|one| (one.index, one.term) == (index, term));
+        let unreported = self
+            .unreported
+            .iter()
+            .find(|one| (one.index, one.term) == (index, term));
         let known = committed
             .map(|committed| committed.prefix)
             .or(appended.map(|first| first.entry.prefix))
             .or(unreported.map(|unreported| unreported.prefix));
 
-        // Only the leader of `term` can hold an entry that no node has reported, and only after a restart.
-        let may_have_led = election_safety.leaders.get(&term).is_none_or(|leader| *leader == node);
+        // Only the leader of `term` can hold an entry that no node has reported, and only after a
+        // restart.
+        let may_have_led = election_safety
+            .leaders
+            .get(&term)
+            .is_none_or(|leader| *leader == node);
         if known.is_none() && may_have_led && self.logs[node.index()].last_index() == 0 {
-            self.unreported.push(UnreportedEntry { index, term, prefix: state });
+            self.unreported.push(UnreportedEntry {
+                index,
+                term,
+                prefix: state,
+            });
             return Some(state);
         }
         known
@@ -139,7 +178,10 @@ impl LogMonitors {
 impl LogEvent {
     fn changes_log(&self) -> bool {
         use LogEvent::{Appended, Recovered, Restored, Truncated};
-        matches!(self, Recovered | Appended { .. } | Truncated { .. } | Restored { .. })
+        matches!(
+            self,
+            Recovered | Appended { .. } | Truncated { .. } | Restored { .. }
+        )
     }
 }
 
@@ -149,14 +191,23 @@ impl Monitor<LogEvent> for LogMonitors {
 
         let removed_from = match *event {
             LogEvent::Appended { index, .. } => Some(index),
-            LogEvent::Truncated { last_index: index } | LogEvent::Restored { index, .. } => Some(index + 1),
+            LogEvent::Truncated { last_index: index } | LogEvent::Restored { index, .. } => {
+                Some(index + 1)
+            }
             _ => None,
         };
         let removed = removed_from.and_then(|index| {
             let ObservedEntry { term, prefix } = self.logs[node.index()].entry(index)?;
-            let committed = self.invariants.leader_completeness.find_committed_entry(index);
+            let committed = self
+                .invariants
+                .leader_completeness
+                .find_committed_entry(index);
             let committed = committed.filter(|entry| entry.prefix == prefix);
-            Some(RemovedEntry { index, term, committed_in: committed.map(|committed| committed.term) })
+            Some(RemovedEntry {
+                index,
+                term,
+                committed_in: committed.map(|committed| committed.term),
+            })
         });
         let last_index_before = self.logs[node.index()].last_index();
         let updated = self.update_log(node, event);
@@ -165,8 +216,15 @@ impl Monitor<LogEvent> for LogMonitors {
         self.election.observe(at, node, event);
 
         let earlier = &self.earlier;
-        let step =
-            ObservedEvent { node, event, logs: &self.logs, last_index_before, removed, updated, earlier };
+        let step = ObservedEvent {
+            node,
+            event,
+            logs: &self.logs,
+            last_index_before,
+            removed,
+            updated,
+            earlier,
+        };
         self.invariants.check(at, &step, &mut self.violations);
     }
 
@@ -213,8 +271,12 @@ pub(super) struct ObservedEvent<'a> {
 
 impl ObservedEvent<'_> {
     fn find_election(&self, leader: NodeId, term: u64) -> Option<ObservationId> {
-        let elected = LogEvent::Role { role: Role::Leader, term };
-        self.earlier.find_first(|node, event| node == leader && *event == elected)
+        let elected = LogEvent::Role {
+            role: Role::Leader,
+            term,
+        };
+        self.earlier
+            .find_first(|node, event| node == leader && *event == elected)
     }
 
     /// Finds the first commit in `term` that covers `index`.
@@ -281,22 +343,35 @@ pub(super) struct ElectionSafety {
 }
 
 impl Invariant for ElectionSafety {
-    const CHECK: CheckSpec = CheckSpec { name: "election-safety", doc: "A term has at most one leader." };
+    const CHECK: CheckSpec = CheckSpec {
+        name: "election-safety",
+        doc: "A term has at most one leader.",
+    };
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
-        let LogEvent::Role { role: Role::Leader, term } = *step.event else { return Ok(()) };
+        let LogEvent::Role {
+            role: Role::Leader,
+            term,
+        } = *step.event
+        else {
+            return Ok(());
+        };
         let first = *self.leaders.get_or_insert_with(term, || step.node);
         ensure(first == step.node, || {
-            Evidence::new("two-leaders", format!("term {term} has two leaders: {first} and {}", step.node))
-                .with_nodes([first, step.node])
-                .with_clash(step.find_election(first, term))
+            Evidence::new(
+                "two-leaders",
+                format!("term {term} has two leaders: {first} and {}", step.node),
+            )
+            .with_nodes([first, step.node])
+            .with_clash(step.find_election(first, term))
         })
     }
 }
 
 #[derive(Clone, Default, Debug)]
 pub(super) struct LogMatching {
-    /// `first[i - 1]` is the first entry that a node appended at index `i`. Most indices never get another entry.
+    /// `first[i - 1]` is the first entry that a node appended at index `i`. Most indices never get
+    /// another entry.
     first: Vec<FirstHolder>,
     /// All other entries, by index and term.
     later: HashTable<(u64, u64), FirstHolder>,
@@ -311,7 +386,10 @@ struct FirstHolder {
 
 impl LogMatching {
     fn find_first_holder(&self, index: u64, term: u64) -> Option<FirstHolder> {
-        let first = self.first.get((index as usize).wrapping_sub(1)).filter(|first| first.entry.term == term);
+        let first = self
+            .first
+            .get((index as usize).wrapping_sub(1))
+            .filter(|first| first.entry.term == term);
         first.or_else(|| self.later.get(&(index, term))).copied()
     }
 }
@@ -325,37 +403,48 @@ impl Invariant for LogMatching {
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         step.updated.as_ref().map_err(Evidence::clone)?;
         let node = step.node;
-        let LogEvent::Appended { index, term, .. } = *step.event else { return Ok(()) };
-        let Some(entry) = step.logs[node.index()].entry(index) else { return Ok(()) };
+        let LogEvent::Appended { index, term, .. } = *step.event else {
+            return Ok(());
+        };
+        let Some(entry) = step.logs[node.index()].entry(index) else {
+            return Ok(());
+        };
         let Some(first) = self.find_first_holder(index, term) else {
             if index == self.first.len() as u64 + 1 {
                 self.first.push(FirstHolder { entry, node });
             } else {
-                self.later.insert((index, term), FirstHolder { entry, node });
+                self.later
+                    .insert((index, term), FirstHolder { entry, node });
             }
             return Ok(());
         };
         ensure(first.entry.prefix == entry.prefix, || {
-            let both =
-                format!("{} and {node} both hold an entry of term {term} at index {index}", first.node);
+            let both = format!(
+                "{} and {node} both hold an entry of term {term} at index {index}",
+                first.node
+            );
             let appended = step.earlier.find_first(|holder, event| {
                 holder == first.node
                     && matches!(*event, LogEvent::Appended { index: i, term: t, .. } if (i, t) == (index, term))
             });
-            Evidence::new("logs-differ", format!("{both}, but their logs differ up to it"))
-                .with_nodes([first.node, node])
-                .with_clash(appended)
+            Evidence::new(
+                "logs-differ",
+                format!("{both}, but their logs differ up to it"),
+            )
+            .with_nodes([first.node, node])
+            .with_clash(appended)
         })
     }
 }
 
 /// Leader completeness (Raft §5.4).
 ///
-/// Leaders may report a commit late, so the check also compares the commit with the logs of later leaders.
+/// Leaders may report a commit late, so the check also compares the commit with the logs of later
+/// leaders.
 #[derive(Clone, Default, Debug)]
 pub(super) struct LeaderCompleteness {
-    /// `committed[i - 1]` is the entry at index `i`. Terms never decrease along the committed log. An entry
-    /// is `None` if the leader has it only inside a snapshot.
+    /// `committed[i - 1]` is the entry at index `i`. Terms never decrease along the committed log.
+    /// An entry is `None` if the leader has it only inside a snapshot.
     committed: Vec<Option<CommittedEntry>>,
     /// `leaders` lists the latest term of each leader that has not crashed.
     leaders: Vec<(u64, NodeId)>,
@@ -376,7 +465,10 @@ impl Invariant for LeaderCompleteness {
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         match *step.event {
-            LogEvent::Role { role: Role::Leader, term } => self.on_election(step, term)?,
+            LogEvent::Role {
+                role: Role::Leader,
+                term,
+            } => self.on_election(step, term)?,
             LogEvent::Committed { index, term } => self.on_log_commit(step, index, term)?,
             LogEvent::Recovered => self.leaders.retain(|(_, leader)| *leader != step.node),
             _ => {}
@@ -390,13 +482,21 @@ impl LeaderCompleteness {
         let node = step.node;
         self.leaders.retain(|(_, leader)| *leader != node);
         self.leaders.push((term, node));
-        let is_earlier = |entry: &Option<CommittedEntry>| entry.is_some_and(|entry| entry.term < term);
+        let is_earlier =
+            |entry: &Option<CommittedEntry>| entry.is_some_and(|entry| entry.term < term);
         // By log matching, a leader with the last committed entry has all earlier entries.
         let last = self.committed.iter().rposition(is_earlier);
-        last.map_or(Ok(()), |place| self.check_leader_log(step, node, term, place as u64 + 1))
+        last.map_or(Ok(()), |place| {
+            self.check_leader_log(step, node, term, place as u64 + 1)
+        })
     }
 
-    fn on_log_commit(&mut self, step: &ObservedEvent<'_>, index: u64, term: u64) -> Result<(), Evidence> {
+    fn on_log_commit(
+        &mut self,
+        step: &ObservedEvent<'_>,
+        index: u64,
+        term: u64,
+    ) -> Result<(), Evidence> {
         let node = step.node;
         if index == 0 {
             let message = format!("{node} committed index 0, which is before the first entry");
@@ -408,17 +508,24 @@ impl LeaderCompleteness {
             let entry = log.entry(at);
             if entry.is_none() && at >= log.snapshot_index {
                 let message = format!("{node} committed index {at}, which is not in its log");
-                let last_change = step.earlier.find_last(|other, event| other == node && event.changes_log());
+                let last_change = step
+                    .earlier
+                    .find_last(|other, event| other == node && event.changes_log());
                 return Err(Evidence::new("commit-outside-log", message)
                     .with_nodes([node])
                     .with_clash(last_change));
             }
-            self.committed.push(entry.map(|entry| CommittedEntry { prefix: entry.prefix, term }));
+            self.committed.push(entry.map(|entry| CommittedEntry {
+                prefix: entry.prefix,
+                term,
+            }));
         }
         if (1..=known).contains(&index) {
             self.check_leader_log(step, node, term, index)?;
             let entries = self.committed[..index as usize].iter_mut().rev().flatten();
-            entries.take_while(|entry| entry.term > term).for_each(|entry| entry.term = term);
+            entries
+                .take_while(|entry| entry.term > term)
+                .for_each(|entry| entry.term = term);
         }
         let mut later = self.leaders.iter().filter(|(elected, _)| *elected > term);
         later.try_for_each(|&(elected, leader)| self.check_leader_log(step, leader, elected, index))
@@ -431,7 +538,9 @@ impl LeaderCompleteness {
         term: u64,
         index: u64,
     ) -> Result<(), Evidence> {
-        let Some(committed) = self.find_committed_entry(index) else { return Ok(()) };
+        let Some(committed) = self.find_committed_entry(index) else {
+            return Ok(());
+        };
         let log = &step.logs[node.index()];
 
         ensure(log.has_prefix_hash(index, committed.prefix), || {
@@ -441,7 +550,8 @@ impl LeaderCompleteness {
                 Some(_) => Evidence::new(
                     "different-entry",
                     format!(
-                        "the log of {leader} differs up to index {index} from the log committed in term {old}"
+                        "the log of {leader} differs up to index {index} from the log committed \
+                         in term {old}"
                     ),
                 ),
                 None => Evidence::new(
@@ -451,19 +561,29 @@ impl LeaderCompleteness {
             };
 
             // If another node reports the commit late, the election is the earlier observation.
-            let clash =
-                if node == step.node { step.find_commit(index, old) } else { step.find_election(node, term) };
+            let clash = if node == step.node {
+                step.find_commit(index, old)
+            } else {
+                step.find_election(node, term)
+            };
             evidence.with_nodes([node, step.node]).with_clash(clash)
         })
     }
 
     fn find_committed_entry(&self, index: u64) -> Option<CommittedEntry> {
-        self.committed.get((index as usize).checked_sub(1)?).copied().flatten()
+        self.committed
+            .get((index as usize).checked_sub(1)?)
+            .copied()
+            .flatten()
     }
 
     /// Returns the index of the last committed entry, and the hash of the log up to this entry.
     pub(super) fn last_committed_entry(&self) -> Option<(u64, u64)> {
-        self.committed.iter().enumerate().rev().find_map(|(i, entry)| Some((i as u64 + 1, (*entry)?.prefix)))
+        self.committed
+            .iter()
+            .enumerate()
+            .rev()
+            .find_map(|(i, entry)| Some((i as u64 + 1, (*entry)?.prefix)))
     }
 }
 
@@ -480,19 +600,27 @@ impl Invariant for LeaderAppendOnly {
         let (log, last) = (&step.logs[step.node.index()], step.last_index_before);
         let (kind, change) = match *step.event {
             _ if log.first_own_index.is_none() => return Ok(()),
-            LogEvent::Appended { index, .. } if index <= last => {
-                ("replaced-entry", format!("replaces index {index} of its log"))
-            }
-            LogEvent::Truncated { last_index: end } if end < last => {
-                ("truncated-log", format!("truncates its log after index {end}"))
-            }
-            LogEvent::Restored { .. } => ("installed-snapshot", "replaces its log by a snapshot".to_owned()),
+            LogEvent::Appended { index, .. } if index <= last => (
+                "replaced-entry",
+                format!("replaces index {index} of its log"),
+            ),
+            LogEvent::Truncated { last_index: end } if end < last => (
+                "truncated-log",
+                format!("truncates its log after index {end}"),
+            ),
+            LogEvent::Restored { .. } => (
+                "installed-snapshot",
+                "replaces its log by a snapshot".to_owned(),
+            ),
             _ => return Ok(()),
         };
 
-        Err(Evidence::new(kind, format!("{} leads term {} and {change}", step.node, log.term))
-            .with_nodes([step.node])
-            .with_clash(step.find_election(step.node, log.term)))
+        Err(Evidence::new(
+            kind,
+            format!("{} leads term {} and {change}", step.node, log.term),
+        )
+        .with_nodes([step.node])
+        .with_clash(step.find_election(step.node, log.term)))
     }
 }
 
@@ -501,13 +629,19 @@ impl Invariant for LeaderAppendOnly {
 pub(super) struct CommitDurability;
 
 impl Invariant for CommitDurability {
-    const CHECK: CheckSpec =
-        CheckSpec { name: "commit-durability", doc: "A node never loses a committed entry that it holds." };
+    const CHECK: CheckSpec = CheckSpec {
+        name: "commit-durability",
+        doc: "A node never loses a committed entry that it holds.",
+    };
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let (node, now) = (step.node, step.logs[step.node.index()].term);
         match step.removed {
-            Some(RemovedEntry { index, committed_in: Some(term), .. }) if now >= term => {
+            Some(RemovedEntry {
+                index,
+                committed_in: Some(term),
+                ..
+            }) if now >= term => {
                 let truncates = format!("{node} truncates its log at index {index} in term {now}");
                 let message = format!("{truncates}, but that index was committed in term {term}");
                 Err(Evidence::new("removed-entry", message)
@@ -527,11 +661,16 @@ pub(super) struct OnePendingMembershipChange {
 }
 
 impl Invariant for OnePendingMembershipChange {
-    const CHECK: CheckSpec =
-        CheckSpec { name: "one-configuration", doc: "No log contains two uncommitted membership changes." };
+    const CHECK: CheckSpec = CheckSpec {
+        name: "one-configuration",
+        doc: "No log contains two uncommitted membership changes.",
+    };
 
     fn new(nodes: u32) -> Self {
-        OnePendingMembershipChange { changes: vec![Vec::new(); nodes as usize], committed: 0 }
+        OnePendingMembershipChange {
+            changes: vec![Vec::new(); nodes as usize],
+            committed: 0,
+        }
     }
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
@@ -543,11 +682,15 @@ impl Invariant for OnePendingMembershipChange {
             LogEvent::Truncated { last_index } => changes.retain(|change| *change <= last_index),
             LogEvent::Configured { index, committed } => {
                 self.committed = self.committed.max(committed);
-                let before = changes.last().copied().filter(|before| *before > self.committed);
+                let before = changes
+                    .last()
+                    .copied()
+                    .filter(|before| *before > self.committed);
                 changes.push(index);
                 if let Some(before) = before {
                     let change = format!("{node} changes the members at index {index}");
-                    let message = format!("{change} while the change at index {before} is not committed");
+                    let message =
+                        format!("{change} while the change at index {before} is not committed");
                     let pending = step.earlier.find_last(|other, event| {
                         other == node
                             && matches!(*event, LogEvent::Configured { index, .. } if index == before)
@@ -581,29 +724,40 @@ pub(super) struct ObservedEntry {
 }
 
 impl NodeLog {
-    /// `restored_prefix` is the hash of the log up to the snapshot of a `Restored` event. An error has the kind of
-    /// the violation, and its message without the subject.
+    /// `restored_prefix` is the hash of the log up to the snapshot of a `Restored` event. An error
+    /// has the kind of the violation, and its message without the subject.
     fn apply(
         &mut self,
         event: &LogEvent,
         restored_prefix: Option<u64>,
     ) -> Result<(), (&'static str, String)> {
         match *event {
-            LogEvent::Recovered => *self = NodeLog { term: self.term, ..NodeLog::default() },
+            LogEvent::Recovered => {
+                *self = NodeLog {
+                    term: self.term,
+                    ..NodeLog::default()
+                }
+            }
             LogEvent::Role { role, term } => {
                 let first = self.last_index() + 1;
                 (self.term, self.first_own_index) = (term, (role == Role::Leader).then_some(first));
             }
             LogEvent::Restored { index, term, .. } => {
                 let prefix = restored_prefix.ok_or_else(|| {
-                    let problem =
-                        format!("installed a snapshot up to index {index}, but no log contained that entry");
+                    let problem = format!(
+                        "installed a snapshot up to index {index}, but no log contained that entry"
+                    );
                     ("unknown-snapshot", problem)
                 })?;
-                (self.snapshot_index, self.snapshot_entry) = (index, Some(ObservedEntry { term, prefix }));
+                (self.snapshot_index, self.snapshot_entry) =
+                    (index, Some(ObservedEntry { term, prefix }));
                 self.entries.clear();
             }
-            LogEvent::Appended { index, term, digest } => {
+            LogEvent::Appended {
+                index,
+                term,
+                digest,
+            } => {
                 let (first, last) = (self.snapshot_index + 1, self.last_index());
                 if !(first..=last + 1).contains(&index) {
                     return Err((
@@ -617,12 +771,16 @@ impl NodeLog {
                 prefix.hash_u64(before.map_or(0, |entry| entry.prefix));
                 prefix.hash_u64(term);
                 prefix.hash_u64(digest);
-                self.entries.push(ObservedEntry { term, prefix: prefix.value() });
+                self.entries.push(ObservedEntry {
+                    term,
+                    prefix: prefix.value(),
+                });
             }
             LogEvent::Truncated { last_index } => {
                 let (first, last) = (self.snapshot_index, self.last_index());
                 if !(first..=last).contains(&last_index) {
-                    let problem = format!("truncated index {last_index} of a log that ends at {last}");
+                    let problem =
+                        format!("truncated index {last_index} of a log that ends at {last}");
                     return Err(("truncation-outside-log", problem));
                 }
                 self.entries.truncate((last_index - first) as usize);
@@ -642,7 +800,10 @@ impl NodeLog {
 
     /// Entries inside a snapshot need no check, because a snapshot contains only committed entries.
     pub(super) fn has_prefix_hash(&self, index: u64, prefix: u64) -> bool {
-        index < self.snapshot_index || self.entry(index).is_some_and(|entry| entry.prefix == prefix)
+        index < self.snapshot_index
+            || self
+                .entry(index)
+                .is_some_and(|entry| entry.prefix == prefix)
     }
 
     pub(super) fn last_index(&self) -> u64 {
@@ -659,19 +820,36 @@ mod tests {
             monitors.observe(SimTime::from_ns(i as u64), NodeId(*node), event);
         }
         let is_violated = |name: &&'static str| monitors.violation(name).is_some();
-        monitors.names().iter().copied().filter(is_violated).collect()
+        monitors
+            .names()
+            .iter()
+            .copied()
+            .filter(is_violated)
+            .collect()
     }
 
     fn new_append_event(index: u64, term: u64, digest: u64) -> LogEvent {
-        LogEvent::Appended { index, term, digest }
+        LogEvent::Appended {
+            index,
+            term,
+            digest,
+        }
     }
 
     fn new_leader_elected_event(term: u64) -> LogEvent {
-        LogEvent::Role { role: Role::Leader, term }
+        LogEvent::Role {
+            role: Role::Leader,
+            term,
+        }
     }
 
     fn new_apply_event(index: u64, digest: u64) -> LogEvent {
-        LogEvent::Applied { index, term: 1, digest, state: index }
+        LogEvent::Applied {
+            index,
+            term: 1,
+            digest,
+            state: index,
+        }
     }
 
     #[test]
@@ -697,7 +875,10 @@ mod tests {
     #[test]
     fn two_leaders_of_a_term_violate_election_safety() {
         assert_eq!(
-            find_violations(&[(0, new_leader_elected_event(3)), (1, new_leader_elected_event(3))]),
+            find_violations(&[
+                (0, new_leader_elected_event(3)),
+                (1, new_leader_elected_event(3))
+            ]),
             [ElectionSafety::CHECK.name]
         );
     }
@@ -711,15 +892,27 @@ mod tests {
             (1, new_append_event(2, 2, 9)),
         ];
         assert_eq!(find_violations(&events), [LogMatching::CHECK.name]);
-        assert_eq!(find_violations(&[(0, new_append_event(2, 1, 7))]), [LogMatching::CHECK.name], "a gap");
+        assert_eq!(
+            find_violations(&[(0, new_append_event(2, 1, 7))]),
+            [LogMatching::CHECK.name],
+            "a gap"
+        );
     }
 
     #[test]
     fn leader_must_have_all_entries_committed_in_earlier_terms() {
         let commit = LogEvent::Committed { index: 1, term: 1 };
-        let before = [(0, new_append_event(1, 1, 7)), (0, commit), (1, new_leader_elected_event(2))];
+        let before = [
+            (0, new_append_event(1, 1, 7)),
+            (0, commit),
+            (1, new_leader_elected_event(2)),
+        ];
         assert_eq!(find_violations(&before), [LeaderCompleteness::CHECK.name]);
-        let after = [(0, new_append_event(1, 1, 7)), (1, new_leader_elected_event(2)), (0, commit)];
+        let after = [
+            (0, new_append_event(1, 1, 7)),
+            (1, new_leader_elected_event(2)),
+            (0, commit),
+        ];
         assert_eq!(find_violations(&after), [LeaderCompleteness::CHECK.name]);
         let other = [
             (0, new_append_event(1, 1, 7)),
@@ -758,7 +951,10 @@ mod tests {
             (0, new_append_event(1, 2, 7)),
         ];
         assert_eq!(find_violations(&events), [LeaderAppendOnly::CHECK.name]);
-        let deposed = LogEvent::Role { role: Role::Follower, term: 3 };
+        let deposed = LogEvent::Role {
+            role: Role::Follower,
+            term: 3,
+        };
         let events = [
             (0, new_leader_elected_event(2)),
             (0, new_append_event(1, 2, 7)),
@@ -777,9 +973,23 @@ mod tests {
             (1, new_append_event(1, 1, 7)),
         ];
         let cut = (1, new_append_event(1, 1, 7));
-        let follows = |term| (1, LogEvent::Role { role: Role::Follower, term });
-        assert!(find_violations(&[before.as_slice(), &[follows(1), cut, (0, commit)]].concat()).is_empty());
-        assert!(find_violations(&[before.as_slice(), &[follows(0), (0, commit), cut]].concat()).is_empty());
+        let follows = |term| {
+            (
+                1,
+                LogEvent::Role {
+                    role: Role::Follower,
+                    term,
+                },
+            )
+        };
+        assert!(
+            find_violations(&[before.as_slice(), &[follows(1), cut, (0, commit)]].concat())
+                .is_empty()
+        );
+        assert!(
+            find_violations(&[before.as_slice(), &[follows(0), (0, commit), cut]].concat())
+                .is_empty()
+        );
         let after = [before.as_slice(), &[follows(1), (0, commit), cut]].concat();
         assert_eq!(find_violations(&after), [CommitDurability::CHECK.name]);
     }
@@ -787,20 +997,41 @@ mod tests {
     #[test]
     fn truncation_removes_entries() {
         let truncated = LogEvent::Truncated { last_index: 1 };
-        let log = [(0, new_append_event(1, 1, 7)), (0, new_append_event(2, 1, 8))];
-        let after = |events: &[(u32, LogEvent)]| find_violations(&[log.as_slice(), events].concat());
+        let log = [
+            (0, new_append_event(1, 1, 7)),
+            (0, new_append_event(2, 1, 8)),
+        ];
+        let after =
+            |events: &[(u32, LogEvent)]| find_violations(&[log.as_slice(), events].concat());
         assert!(after(&[(0, truncated), (0, new_append_event(2, 2, 9))]).is_empty());
-        assert_eq!(after(&[(0, truncated), (0, new_append_event(3, 2, 9))]), [LogMatching::CHECK.name]);
-        assert_eq!(after(&[(0, LogEvent::Truncated { last_index: 3 })]), [LogMatching::CHECK.name]);
+        assert_eq!(
+            after(&[(0, truncated), (0, new_append_event(3, 2, 9))]),
+            [LogMatching::CHECK.name]
+        );
+        assert_eq!(
+            after(&[(0, LogEvent::Truncated { last_index: 3 })]),
+            [LogMatching::CHECK.name]
+        );
         let commit = (0, LogEvent::Committed { index: 2, term: 0 });
-        assert_eq!(after(&[commit, (0, truncated)]), [CommitDurability::CHECK.name]);
+        assert_eq!(
+            after(&[commit, (0, truncated)]),
+            [CommitDurability::CHECK.name]
+        );
         let leader = (0, new_leader_elected_event(1));
-        assert_eq!(after(&[leader, (0, truncated)]), [LeaderAppendOnly::CHECK.name]);
+        assert_eq!(
+            after(&[leader, (0, truncated)]),
+            [LeaderAppendOnly::CHECK.name]
+        );
     }
 
     #[test]
     fn different_states_after_an_entry_violate_replica_equality() {
-        let new_apply_event = |state| LogEvent::Applied { index: 1, term: 1, digest: 7, state };
+        let new_apply_event = |state| LogEvent::Applied {
+            index: 1,
+            term: 1,
+            digest: 7,
+            state,
+        };
         assert_eq!(
             find_violations(&[(0, new_apply_event(5)), (1, new_apply_event(6))]),
             [ReplicaEquality::CHECK.name]
@@ -810,7 +1041,11 @@ mod tests {
     #[test]
     fn snapshot_counts_as_committed_and_applied_entries() {
         let commit = LogEvent::Committed { index: 1, term: 1 };
-        let restored = |index, state| LogEvent::Restored { index, term: 1, state };
+        let restored = |index, state| LogEvent::Restored {
+            index,
+            term: 1,
+            state,
+        };
         let before = [
             (0, new_leader_elected_event(1)),
             (0, new_append_event(1, 1, 7)),
@@ -820,7 +1055,10 @@ mod tests {
         let after = |event| find_violations(&[before.as_slice(), &[(1, event)]].concat());
         assert!(after(restored(1, 1)).is_empty());
         assert_eq!(after(restored(1, 2)), [ReplicaEquality::CHECK.name]);
-        assert_eq!(after(restored(2, 1)), [LogMatching::CHECK.name, StateMachineSafety::CHECK.name]);
+        assert_eq!(
+            after(restored(2, 1)),
+            [LogMatching::CHECK.name, StateMachineSafety::CHECK.name]
+        );
         let own = |index| [(0, LogEvent::Recovered), (0, restored(index, 5))];
         let held = [(0, new_append_event(2, 1, 8))];
         assert!(find_violations(&[before.as_slice(), &held, &own(2)].concat()).is_empty());
@@ -831,30 +1069,63 @@ mod tests {
             find_violations(&[before.as_slice(), &held, &follower].concat()),
             [LogMatching::CHECK.name]
         );
-        let more = [(0, new_append_event(2, 1, 8)), (1, restored(1, 1)), (1, new_append_event(2, 1, 9))];
-        assert_eq!(find_violations(&[before.as_slice(), &more].concat()), [LogMatching::CHECK.name]);
+        let more = [
+            (0, new_append_event(2, 1, 8)),
+            (1, restored(1, 1)),
+            (1, new_append_event(2, 1, 9)),
+        ];
+        assert_eq!(
+            find_violations(&[before.as_slice(), &more].concat()),
+            [LogMatching::CHECK.name]
+        );
     }
 
     #[test]
     fn only_voter_may_restart_from_an_unreported_snapshot() {
-        let restored = LogEvent::Restored { index: 1, term: 1, state: 5 };
-        let restart = [(0, LogEvent::Recovered), (0, restored), (0, new_append_event(2, 2, 8))];
+        let restored = LogEvent::Restored {
+            index: 1,
+            term: 1,
+            state: 5,
+        };
+        let restart = [
+            (0, LogEvent::Recovered),
+            (0, restored),
+            (0, new_append_event(2, 2, 8)),
+        ];
         let by_snapshot = [(1, restored), (1, new_append_event(2, 2, 8))];
-        let by_entries = [(2, new_append_event(1, 1, 7)), (2, new_append_event(2, 2, 8))];
-        assert!(find_violations(&[restart.as_slice(), &by_snapshot, &by_entries].concat()).is_empty());
+        let by_entries = [
+            (2, new_append_event(1, 1, 7)),
+            (2, new_append_event(2, 2, 8)),
+        ];
+        assert!(
+            find_violations(&[restart.as_slice(), &by_snapshot, &by_entries].concat()).is_empty()
+        );
 
         let differs = [(1, restored), (1, new_append_event(2, 2, 9))];
-        assert_eq!(find_violations(&[restart.as_slice(), &differs].concat()), [LogMatching::CHECK.name]);
+        assert_eq!(
+            find_violations(&[restart.as_slice(), &differs].concat()),
+            [LogMatching::CHECK.name]
+        );
     }
 
     #[test]
     fn second_uncommitted_membership_change_is_a_violation() {
-        let configured = |index| LogEvent::Configured { index, committed: 0 };
-        let first = [(0, new_leader_elected_event(1)), (0, new_append_event(1, 1, 7)), (0, configured(1))];
+        let configured = |index| LogEvent::Configured {
+            index,
+            committed: 0,
+        };
+        let first = [
+            (0, new_leader_elected_event(1)),
+            (0, new_append_event(1, 1, 7)),
+            (0, configured(1)),
+        ];
         let second = [(0, new_append_event(2, 1, 7)), (0, configured(2))];
         assert_eq!(
             find_violations(&[first, [second[0], second[1], second[0]]].concat()),
-            [LeaderAppendOnly::CHECK.name, OnePendingMembershipChange::CHECK.name]
+            [
+                LeaderAppendOnly::CHECK.name,
+                OnePendingMembershipChange::CHECK.name
+            ]
         );
         let commit = LogEvent::Committed { index: 1, term: 1 };
         assert!(find_violations(&[first, [(0, commit), second[0], second[1]]].concat()).is_empty());
@@ -862,10 +1133,19 @@ mod tests {
 
     #[test]
     fn log_index_zero_is_a_violation() {
-        assert_eq!(find_violations(&[(0, new_append_event(0, 1, 7))]), [LogMatching::CHECK.name]);
-        assert_eq!(find_violations(&[(0, new_apply_event(0, 7))]), [StateMachineSafety::CHECK.name]);
+        assert_eq!(
+            find_violations(&[(0, new_append_event(0, 1, 7))]),
+            [LogMatching::CHECK.name]
+        );
+        assert_eq!(
+            find_violations(&[(0, new_apply_event(0, 7))]),
+            [StateMachineSafety::CHECK.name]
+        );
         let commit = LogEvent::Committed { index: 0, term: 1 };
-        assert_eq!(find_violations(&[(0, commit)]), [LeaderCompleteness::CHECK.name]);
+        assert_eq!(
+            find_violations(&[(0, commit)]),
+            [LeaderCompleteness::CHECK.name]
+        );
     }
 
     #[test]
@@ -874,7 +1154,10 @@ mod tests {
             find_violations(&[(0, new_apply_event(1, 7)), (1, new_apply_event(1, 8))]),
             [StateMachineSafety::CHECK.name]
         );
-        assert_eq!(find_violations(&[(0, new_apply_event(2, 7))]), [StateMachineSafety::CHECK.name]);
+        assert_eq!(
+            find_violations(&[(0, new_apply_event(2, 7))]),
+            [StateMachineSafety::CHECK.name]
+        );
         assert_eq!(
             find_violations(&[(0, new_apply_event(1, 7)), (0, new_apply_event(1, 7))]),
             [StateMachineSafety::CHECK.name]

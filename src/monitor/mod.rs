@@ -11,8 +11,9 @@
 //!
 //! [`RoleMonitors`] checks a cluster with several roles.
 //!
-//! An invariant describes a violation with [`Evidence`]: its kind, its nodes, and the earlier [`Observations`] that
-//! clash. Sweeps, the shrinker and explanations use only this data, and never the message.
+//! An invariant describes a violation with [`Evidence`]: its kind, its nodes, and the earlier
+//! [`Observations`] that clash. Sweeps, the shrinker and explanations use only this data, and never
+//! the message.
 
 mod cause;
 mod elections;
@@ -66,10 +67,15 @@ pub trait Monitor<O> {
 
     fn on_crash(&mut self, _at: SimTime, _node: NodeId) {}
 
-    /// If a monitor does not implement this function, the checks that the protocol declares are `unknown`.
+    /// If a monitor does not implement this function, the checks that the protocol declares are
+    /// `unknown`.
     fn violations(&self) -> &Violations {
-        static NONE: Violations =
-            Violations { names: Vec::new(), found: Vec::new(), causes: Vec::new(), ignores_others: false };
+        static NONE: Violations = Violations {
+            names: Vec::new(),
+            found: Vec::new(),
+            causes: Vec::new(),
+            ignores_others: false,
+        };
         &NONE
     }
 
@@ -82,15 +88,22 @@ pub trait Monitor<O> {
     }
 
     fn violation(&self, invariant: &str) -> Option<&Violation> {
-        self.violations().found.iter().find(|violation| violation.invariant == invariant)
+        self.violations()
+            .found
+            .iter()
+            .find(|violation| violation.invariant == invariant)
     }
 
     /// Returns the cause of [`Self::violation`].
     fn cause(&self, invariant: &str) -> Option<&Cause> {
-        self.violations().causes.iter().find(|cause| cause.check == invariant)
+        self.violations()
+            .causes
+            .iter()
+            .find(|cause| cause.check == invariant)
     }
 
-    /// True if the declared checks that [`Self::names`] lacks do not apply to this run. See [`Violations::only`].
+    /// True if the declared checks that [`Self::names`] lacks do not apply to this run. See
+    /// [`Violations::only`].
     fn omits_checks(&self) -> bool {
         self.violations().ignores_others
     }
@@ -100,7 +113,8 @@ pub trait Monitor<O> {
         ObservationSummary::new(event)
     }
 
-    /// By the end of a run, each node must apply all entries that any node applied before the time `since`.
+    /// By the end of a run, each node must apply all entries that any node applied before the time
+    /// `since`.
     fn convergence(&self, _since: SimTime, _nodes: &[NodeId]) -> Option<Result<(), String>> {
         None
     }
@@ -118,7 +132,8 @@ pub trait Monitor<O> {
         ProtocolEvents::default()
     }
 
-    /// Returns the protocol's own counters for the results of a run, such as `("shards_moved", 12)`.
+    /// Returns the protocol's own counters for the results of a run, such as
+    /// `("shards_moved", 12)`.
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
@@ -154,12 +169,19 @@ pub struct Violations {
 impl Violations {
     /// The results of a run list `checks` even without a violation.
     pub fn new(checks: &[CheckSpec]) -> Self {
-        Violations { names: checks.iter().map(|check| check.name).collect(), ..Violations::default() }
+        Violations {
+            names: checks.iter().map(|check| check.name).collect(),
+            ..Violations::default()
+        }
     }
 
-    /// Only `checks` apply to the settings of this run. Other checks are not listed, and their violations are ignored.
+    /// Only `checks` apply to the settings of this run. Other checks are not listed, and their
+    /// violations are ignored.
     pub fn only(checks: &[CheckSpec]) -> Self {
-        Violations { ignores_others: true, ..Violations::new(checks) }
+        Violations {
+            ignores_others: true,
+            ..Violations::new(checks)
+        }
     }
 
     #[inline]
@@ -169,21 +191,37 @@ impl Violations {
         }
     }
 
-    /// Records a violation without [`Evidence`]. All violations of `check` are then of one kind, and an explanation
-    /// shows only the violating observation.
+    /// Records a violation without [`Evidence`]. All violations of `check` are then of one kind,
+    /// and an explanation shows only the violating observation.
     #[inline]
-    pub fn record_if_violated(&mut self, at: SimTime, check: CheckSpec, result: Result<(), String>) {
-        self.record(at, check, result.map_err(|detail| Evidence::new(check.name, detail)));
+    pub fn record_if_violated(
+        &mut self,
+        at: SimTime,
+        check: CheckSpec,
+        result: Result<(), String>,
+    ) {
+        self.record(
+            at,
+            check,
+            result.map_err(|detail| Evidence::new(check.name, detail)),
+        );
     }
 
     #[cold]
     fn record_evidence(&mut self, at: SimTime, invariant: &'static str, evidence: Evidence) {
         let (detail, cause) = evidence.into_message_and_cause(invariant);
-        self.add(Violation { invariant, at, detail }, cause);
+        self.add(
+            Violation {
+                invariant,
+                at,
+                detail,
+            },
+            cause,
+        );
     }
 
-    /// Copies the violations of the monitor of a role or group. `translate` converts its node ids to those of the
-    /// cluster, and `prefix` precedes each message.
+    /// Copies the violations of the monitor of a role or group. `translate` converts its node ids
+    /// to those of the cluster, and `prefix` precedes each message.
     #[cold]
     pub(crate) fn copy_from<O>(
         &mut self,
@@ -191,12 +229,22 @@ impl Violations {
         prefix: &str,
         translate: impl Fn(NodeId) -> NodeId,
     ) {
-        for violation in monitor.names().iter().filter_map(|name| monitor.violation(name)) {
+        for violation in monitor
+            .names()
+            .iter()
+            .filter_map(|name| monitor.violation(name))
+        {
             let mut cause = find_cause(monitor, violation);
             cause.nodes = cause.nodes.iter().copied().map(&translate).collect();
 
             let detail = format!("{prefix}{}", violation.detail);
-            self.add(Violation { detail, ..*violation }, cause);
+            self.add(
+                Violation {
+                    detail,
+                    ..*violation
+                },
+                cause,
+            );
         }
     }
 
@@ -205,7 +253,10 @@ impl Violations {
             self.names.push(violation.invariant);
         }
 
-        let is_known = self.found.iter().any(|known| known.invariant == violation.invariant);
+        let is_known = self
+            .found
+            .iter()
+            .any(|known| known.invariant == violation.invariant);
         if !is_known && self.names.contains(&violation.invariant) {
             self.found.push(violation);
             self.causes.push(cause);
@@ -216,7 +267,10 @@ impl Violations {
 /// A monitor that implements `Monitor::violation` itself may know no cause.
 pub(crate) fn find_cause<O>(monitor: &impl Monitor<O>, violation: &Violation) -> Cause {
     let check = violation.invariant;
-    monitor.cause(check).cloned().unwrap_or_else(|| Cause::new(check, check))
+    monitor
+        .cause(check)
+        .cloned()
+        .unwrap_or_else(|| Cause::new(check, check))
 }
 
 #[inline]

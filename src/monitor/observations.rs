@@ -1,6 +1,7 @@
 //! Lets a monitor refer to earlier observations, and tell a timeline what an observation means.
 //!
-//! Runs are deterministic, so only the run that records a timeline keeps observations. Other runs keep none.
+//! Runs are deterministic, so only the run that records a timeline keeps observations. Other runs
+//! keep none.
 
 use std::cell::Cell;
 use std::fmt;
@@ -11,8 +12,9 @@ use crate::base::{Digest, NodeId};
 use crate::history::Value;
 
 thread_local! {
-    /// Set while the monitors receive an observation that a timeline records. The id cannot be an argument of
-    /// `Monitor::observe`, because monitors outside the crate implement that function and pass observations on.
+    /// Set while the monitors receive an observation that a timeline records. The id cannot be an
+    /// argument of `Monitor::observe`, because monitors outside the crate implement that function
+    /// and pass observations on.
     static CURRENT: Cell<Option<ObservationId>> = const { Cell::new(None) };
 }
 
@@ -89,8 +91,8 @@ impl<O: Clone> Observations<O> {
         self.0.push((id, node, observation.clone()));
     }
 
-    /// Finds the first observation before the current one that `selects` accepts. After a restart, a node may
-    /// repeat its observations, and the first one then shows the cause.
+    /// Finds the first observation before the current one that `selects` accepts. After a restart,
+    /// a node may repeat its observations, and the first one then shows the cause.
     pub fn find_first(&self, selects: impl Fn(NodeId, &O) -> bool) -> Option<ObservationId> {
         self.select(selects).next()
     }
@@ -100,13 +102,19 @@ impl<O: Clone> Observations<O> {
         self.select(selects).next_back()
     }
 
-    fn select(&self, selects: impl Fn(NodeId, &O) -> bool) -> impl DoubleEndedIterator<Item = ObservationId> {
+    fn select(
+        &self,
+        selects: impl Fn(NodeId, &O) -> bool,
+    ) -> impl DoubleEndedIterator<Item = ObservationId> {
         let earlier = self.0.iter().filter(|(id, ..)| Some(*id) != CURRENT.get());
-        earlier.filter(move |(_, node, observation)| selects(*node, observation)).map(|(id, ..)| *id)
+        earlier
+            .filter(move |(_, node, observation)| selects(*node, observation))
+            .map(|(id, ..)| *id)
     }
 }
 
-/// What an observation says about the state of its node. See [`Monitor::summarize`](super::Monitor::summarize).
+/// What an observation says about the state of its node. See
+/// [`Monitor::summarize`](super::Monitor::summarize).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ObservationSummary {
     /// An explanation quotes the latest observations of different kinds.
@@ -128,27 +136,45 @@ pub(crate) enum ObservationMeaning {
 impl ObservationSummary {
     /// Two observations are of the same kind if they are the same variant of the same enum.
     pub fn new<O>(observation: &O) -> Self {
-        let variant = (std::any::type_name::<O>(), std::mem::discriminant(observation));
+        let variant = (
+            std::any::type_name::<O>(),
+            std::mem::discriminant(observation),
+        );
         let kind = BuildHasherDefault::<Digest>::default().hash_one(variant);
-        ObservationSummary { kind, key: None, meaning: ObservationMeaning::Other }
+        ObservationSummary {
+            kind,
+            key: None,
+            meaning: ObservationMeaning::Other,
+        }
     }
 
     /// The explanation of an operation skips the observations of other keys.
     #[must_use]
     pub fn with_key(self, key: impl Into<Value>) -> Self {
-        ObservationSummary { key: Some(key.into()), ..self }
+        ObservationSummary {
+            key: Some(key.into()),
+            ..self
+        }
     }
 
-    /// The node has taken `role`, which the timeline draws as a band. `term` is a label such as `view 3`.
+    /// The node has taken `role`, which the timeline draws as a band. `term` is a label such as
+    /// `view 3`.
     #[must_use]
     pub fn with_role(self, role: Role, term: impl fmt::Display) -> Self {
-        ObservationSummary { meaning: ObservationMeaning::Role(role, term.to_string()), ..self }
+        ObservationSummary {
+            meaning: ObservationMeaning::Role(role, term.to_string()),
+            ..self
+        }
     }
 
-    /// The node has applied a command. The explanation of an operation always quotes the last such observation.
+    /// The node has applied a command. The explanation of an operation always quotes the last such
+    /// observation.
     #[must_use]
     pub fn with_applied_command(self) -> Self {
-        ObservationSummary { meaning: ObservationMeaning::Applied, ..self }
+        ObservationSummary {
+            meaning: ObservationMeaning::Applied,
+            ..self
+        }
     }
 
     pub(crate) fn in_group(mut self) -> Self {

@@ -1,12 +1,13 @@
 //! Invariants of primary/secondary replication: logs, the in-sync set and failovers.
 
 use super::log::{
-    CommitDurability, ElectionSafety, Invariant, LeaderAppendOnly, LeaderCompleteness, LogMatching, NodeLog,
+    CommitDurability, ElectionSafety, Invariant, LeaderAppendOnly, LeaderCompleteness, LogMatching,
+    NodeLog,
 };
 use super::state_machines::{ReplicaConvergence, ReplicaEquality, StateMachineSafety};
 use super::{
-    Election, Evidence, LogEvent, LogMonitors, Monitor, ObservationId, ObservationSummary, Observations,
-    ProtocolEvents, Violations, ensure,
+    Election, Evidence, LogEvent, LogMonitors, Monitor, ObservationId, ObservationSummary,
+    Observations, ProtocolEvents, Violations, ensure,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimDuration, SimTime};
@@ -17,19 +18,38 @@ use crate::concat_slices;
 pub enum PrimarySecondaryEvent {
     /// In the log events of a replica, terms are epochs and the leader is the primary.
     Log(LogEvent),
-    /// A node learned the current primary and in-sync set. Bit `i` of `in_sync` is 1 if node `i` is in sync.
-    Assigned { epoch: u64, revision: u64, primary: Option<NodeId>, in_sync: u64 },
-    /// A replica reports `false` when it detects lost data, and `true` when it has recovered all data.
+    /// A node learned the current primary and in-sync set. Bit `i` of `in_sync` is 1 if node `i` is
+    /// in sync.
+    Assigned {
+        epoch: u64,
+        revision: u64,
+        primary: Option<NodeId>,
+        in_sync: u64,
+    },
+    /// A replica reports `false` when it detects lost data, and `true` when it has recovered all
+    /// data.
     Whole(bool),
     /// A node became the leading supervisor.
-    Supervises { clock: SimTime, first_grace: SimDuration },
+    Supervises {
+        clock: SimTime,
+        first_grace: SimDuration,
+    },
     /// The leading supervisor received a heartbeat.
-    Heard { node: NodeId, clock: SimTime, has_all_data: bool },
+    Heard {
+        node: NodeId,
+        clock: SimTime,
+        has_all_data: bool,
+    },
     /// The leading supervisor replaces the primary.
-    Deposes { node: NodeId, clock: SimTime, grace: SimDuration },
+    Deposes {
+        node: NodeId,
+        clock: SimTime,
+        grace: SimDuration,
+    },
 }
 
-/// With `InSync`, each acknowledged write is on all in-sync replicas, and on at least `min_in_sync` replicas.
+/// With `InSync`, each acknowledged write is on all in-sync replicas, and on at least `min_in_sync`
+/// replicas.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AcknowledgementMode {
     Lossy,
@@ -51,12 +71,19 @@ pub struct PrimarySecondaryMonitors {
 type EarlierEvents = Observations<PrimarySecondaryEvent>;
 
 impl PrimarySecondaryMonitors {
-    const LOSSY_CHECKS: &'static [CheckSpec] =
-        &[ElectionSafety::CHECK, LogMatching::CHECK, FailoverGracePeriod::CHECK];
+    const LOSSY_CHECKS: &'static [CheckSpec] = &[
+        ElectionSafety::CHECK,
+        LogMatching::CHECK,
+        FailoverGracePeriod::CHECK,
+    ];
 
     const DURABLE_CHECKS: &'static [CheckSpec] = concat_slices![
         Self::LOSSY_CHECKS,
-        &[LeaderCompleteness::CHECK, StateMachineSafety::CHECK, LeaderAppendOnly::CHECK],
+        &[
+            LeaderCompleteness::CHECK,
+            StateMachineSafety::CHECK,
+            LeaderAppendOnly::CHECK
+        ],
         &[CommitDurability::CHECK, ReplicaEquality::CHECK],
     ];
 
@@ -71,9 +98,10 @@ impl PrimarySecondaryMonitors {
         let (checks, in_sync) = match acknowledgement {
             AcknowledgementMode::Lossy => (Self::LOSSY_CHECKS, None),
             AcknowledgementMode::Durable => (Self::DURABLE_CHECKS, None),
-            AcknowledgementMode::InSync { min_in_sync } => {
-                (Self::CHECKS, Some(InSyncReplicaCompleteness::new(replicas, min_in_sync)))
-            }
+            AcknowledgementMode::InSync { min_in_sync } => (
+                Self::CHECKS,
+                Some(InSyncReplicaCompleteness::new(replicas, min_in_sync)),
+            ),
         };
         let mut log = LogMonitors::new(replicas);
         log.violations = Violations::only(checks);
@@ -102,10 +130,14 @@ impl Monitor<PrimarySecondaryEvent> for PrimarySecondaryMonitors {
             self.convergence.on_log_event(at, node, event);
         }
         let failover = self.failover.check(node, event, &self.earlier);
-        self.log.violations.record(at, FailoverGracePeriod::CHECK, failover);
+        self.log
+            .violations
+            .record(at, FailoverGracePeriod::CHECK, failover);
         if let Some(in_sync) = &mut self.in_sync {
             let completeness = in_sync.check(node, *event, &self.log, &self.earlier);
-            self.log.violations.record(at, InSyncReplicaCompleteness::CHECK, completeness);
+            self.log
+                .violations
+                .record(at, InSyncReplicaCompleteness::CHECK, completeness);
         }
     }
 
@@ -146,16 +178,18 @@ impl Monitor<PrimarySecondaryEvent> for PrimarySecondaryMonitors {
 
 /// Each in-sync replica can become the primary without a loss of writes.
 ///
-/// - Disk losses are not protocol bugs, so the check skips each affected replica until its log is complete.
-/// - The first entry of an epoch may commit on fewer than `min_in_sync` replicas, so that removed replicas
-///   can rejoin the in-sync set.
+/// - Disk losses are not protocol bugs, so the check skips each affected replica until its log is
+///   complete.
+/// - The first entry of an epoch may commit on fewer than `min_in_sync` replicas, so that removed
+///   replicas can rejoin the in-sync set.
 #[derive(Clone, Debug)]
 struct InSyncReplicaCompleteness {
     revision: u64,
     in_sync: u64,
     incomplete: u64,
     min_in_sync: u32,
-    /// For each replica, `last_lost` has the highest log index that may have been lost with the disk.
+    /// For each replica, `last_lost` has the highest log index that may have been lost with the
+    /// disk.
     last_lost: Vec<u64>,
 }
 
@@ -168,7 +202,13 @@ impl InSyncReplicaCompleteness {
 
     fn new(replicas: u32, min_in_sync: u32) -> Self {
         let last_lost = vec![0; replicas as usize];
-        InSyncReplicaCompleteness { revision: 1, in_sync: u64::MAX, incomplete: 0, min_in_sync, last_lost }
+        InSyncReplicaCompleteness {
+            revision: 1,
+            in_sync: u64::MAX,
+            incomplete: 0,
+            min_in_sync,
+            last_lost,
+        }
     }
 
     fn check(
@@ -180,10 +220,17 @@ impl InSyncReplicaCompleteness {
     ) -> Result<(), Evidence> {
         let (logs, latest) = (&log.logs, self.revision);
         match event {
-            PrimarySecondaryEvent::Assigned { revision, in_sync, primary, .. } if revision > latest => {
+            PrimarySecondaryEvent::Assigned {
+                revision,
+                in_sync,
+                primary,
+                ..
+            } if revision > latest => {
                 if let Some(primary) = primary.filter(|primary| in_sync & node_bit(*primary) == 0) {
-                    let message = format!("{primary} is the primary of revision {revision}, but not in sync");
-                    let evidence = Evidence::new("primary-not-in-sync", message).with_nodes([primary]);
+                    let message =
+                        format!("{primary} is the primary of revision {revision}, but not in sync");
+                    let evidence =
+                        Evidence::new("primary-not-in-sync", message).with_nodes([primary]);
                     return Err(evidence.with_clash(self.find_assignment(earlier)));
                 }
                 (self.revision, self.in_sync) = (revision, in_sync);
@@ -191,7 +238,8 @@ impl InSyncReplicaCompleteness {
             PrimarySecondaryEvent::Whole(true) => self.incomplete &= !node_bit(node),
             PrimarySecondaryEvent::Whole(false) => {
                 self.incomplete |= node_bit(node);
-                self.last_lost[node.index()] = logs.iter().map(NodeLog::last_index).max().unwrap_or(0);
+                self.last_lost[node.index()] =
+                    logs.iter().map(NodeLog::last_index).max().unwrap_or(0);
                 return Ok(());
             }
             PrimarySecondaryEvent::Log(LogEvent::Committed { index, .. }) => {
@@ -203,21 +251,35 @@ impl InSyncReplicaCompleteness {
             _ => return Ok(()),
         }
         let committed = log.invariants.leader_completeness.last_committed_entry();
-        let Some((index, prefix)) = committed else { return Ok(()) };
+        let Some((index, prefix)) = committed else {
+            return Ok(());
+        };
         let must_hold = self.in_sync & !self.incomplete;
-        let mut members = (0..).map(NodeId).zip(logs).filter(|(node, _)| must_hold & node_bit(*node) != 0);
+        let mut members = (0..)
+            .map(NodeId)
+            .zip(logs)
+            .filter(|(node, _)| must_hold & node_bit(*node) != 0);
         let incomplete = members.find(|(_, log)| !log.has_prefix_hash(index, prefix));
-        let Some((replica, log)) = incomplete else { return Ok(()) };
-        let member = format!("{replica} is in the in-sync set of revision {}", self.revision);
+        let Some((replica, log)) = incomplete else {
+            return Ok(());
+        };
+        let member = format!(
+            "{replica} is in the in-sync set of revision {}",
+            self.revision
+        );
         let last = log.last_index();
         let evidence = match log.entry(index) {
             Some(_) => Evidence::new(
                 "different-entry",
-                format!("{member}, but its log up to index {index} differs from the acknowledged one"),
+                format!(
+                    "{member}, but its log up to index {index} differs from the acknowledged one"
+                ),
             ),
             None => Evidence::new(
                 "missing-entry",
-                format!("{member}, but lacks the acknowledged index {index}: its log ends at {last}"),
+                format!(
+                    "{member}, but lacks the acknowledged index {index}: its log ends at {last}"
+                ),
             ),
         };
 
@@ -249,15 +311,19 @@ impl InSyncReplicaCompleteness {
         earlier: &EarlierEvents,
     ) -> Result<(), Evidence> {
         let required = self.min_in_sync;
-        let Some(entry) = logs[primary.index()].entry(index).filter(|_| required > 1) else { return Ok(()) };
+        let Some(entry) = logs[primary.index()].entry(index).filter(|_| required > 1) else {
+            return Ok(());
+        };
         let is_holder = |(replica, log): &(NodeId, &NodeLog)| {
             log.has_prefix_hash(index, entry.prefix)
-                || (self.incomplete & node_bit(*replica) != 0 && index <= self.last_lost[replica.index()])
+                || (self.incomplete & node_bit(*replica) != 0
+                    && index <= self.last_lost[replica.index()])
         };
         let holders = (0..).map(NodeId).zip(logs).filter(is_holder).count();
         ensure(holders >= required as usize, || {
             let message = format!(
-                "{primary} acknowledges index {index} on {holders} replicas, but {required} are required"
+                "{primary} acknowledges index {index} on {holders} replicas, but {required} are \
+                 required"
             );
             Evidence::new("too-few-replicas", message)
                 .with_nodes([primary])
@@ -270,7 +336,8 @@ fn node_bit(replica: NodeId) -> u64 {
     1_u64.checked_shl(replica.0).unwrap_or(0)
 }
 
-/// A supervisor may replace a running primary, but only after a grace period on the supervisor's clock.
+/// A supervisor may replace a running primary, but only after a grace period on the supervisor's
+/// clock.
 #[derive(Clone, Debug)]
 struct FailoverGracePeriod(Vec<Option<ReceivedHeartbeats>>);
 
@@ -300,15 +367,37 @@ impl FailoverGracePeriod {
         let heartbeats = &mut self.0[node.index()];
         match *event {
             PrimarySecondaryEvent::Supervises { clock, first_grace } => {
-                *heartbeats = Some(ReceivedHeartbeats { since: clock, first_grace, last: vec![None; nodes] });
+                *heartbeats = Some(ReceivedHeartbeats {
+                    since: clock,
+                    first_grace,
+                    last: vec![None; nodes],
+                });
             }
-            PrimarySecondaryEvent::Heard { node: replica, clock, has_all_data } => {
-                heartbeats.iter_mut().for_each(|own| own.last[replica.index()] = Some((clock, has_all_data)));
+            PrimarySecondaryEvent::Heard {
+                node: replica,
+                clock,
+                has_all_data,
+            } => {
+                heartbeats
+                    .iter_mut()
+                    .for_each(|own| own.last[replica.index()] = Some((clock, has_all_data)));
             }
-            PrimarySecondaryEvent::Deposes { node: primary, clock, grace } => {
-                let Some(ReceivedHeartbeats { since, first_grace, last }) = heartbeats else {
-                    let message = format!("{node} replaces {primary}, but is not the leading supervisor");
-                    return Err(Evidence::new("not-supervising", message).with_nodes([node, primary]));
+            PrimarySecondaryEvent::Deposes {
+                node: primary,
+                clock,
+                grace,
+            } => {
+                let Some(ReceivedHeartbeats {
+                    since,
+                    first_grace,
+                    last,
+                }) = heartbeats
+                else {
+                    let message =
+                        format!("{node} replaces {primary}, but is not the leading supervisor");
+                    return Err(
+                        Evidence::new("not-supervising", message).with_nodes([node, primary])
+                    );
                 };
                 let (kind, start, at, grace, why) = match last[primary.index()] {
                     Some((_, false)) => return Ok(()),
@@ -324,7 +413,8 @@ impl FailoverGracePeriod {
                 let wait = clock.since(at);
                 return ensure(wait >= grace, || {
                     let message = format!(
-                        "{node} replaces {primary} {wait} after {start}, but must wait for {grace}{why}"
+                        "{node} replaces {primary} {wait} after {start}, but must wait for \
+                         {grace}{why}"
                     );
                     let start_of_wait = earlier.find_last(|supervisor, event| match *event {
                         PrimarySecondaryEvent::Supervises { .. } => supervisor == node,
@@ -333,7 +423,9 @@ impl FailoverGracePeriod {
                         }
                         _ => false,
                     });
-                    Evidence::new(kind, message).with_nodes([node, primary]).with_clash(start_of_wait)
+                    Evidence::new(kind, message)
+                        .with_nodes([node, primary])
+                        .with_clash(start_of_wait)
                 });
             }
             _ => {}
@@ -359,7 +451,12 @@ mod tests {
             monitors.observe(SimTime::from_ns(at), NodeId(*node), event);
         }
         let is_violated = |name: &&'static str| monitors.violation(name).is_some();
-        let found: Vec<_> = monitors.names().iter().copied().filter(is_violated).collect();
+        let found: Vec<_> = monitors
+            .names()
+            .iter()
+            .copied()
+            .filter(is_violated)
+            .collect();
         assert_eq!(monitors.is_violated(), !found.is_empty());
         found
     }
@@ -369,7 +466,11 @@ mod tests {
     }
 
     fn new_append_event(index: u64, term: u64) -> PrimarySecondaryEvent {
-        PrimarySecondaryEvent::Log(LogEvent::Appended { index, term, digest: term })
+        PrimarySecondaryEvent::Log(LogEvent::Appended {
+            index,
+            term,
+            digest: term,
+        })
     }
 
     fn new_commit_event(index: u64, term: u64) -> PrimarySecondaryEvent {
@@ -377,15 +478,30 @@ mod tests {
     }
 
     fn new_promotion_event(term: u64) -> PrimarySecondaryEvent {
-        PrimarySecondaryEvent::Log(LogEvent::Role { role: Role::Leader, term })
+        PrimarySecondaryEvent::Log(LogEvent::Role {
+            role: Role::Leader,
+            term,
+        })
     }
 
     fn new_demotion_event(term: u64) -> PrimarySecondaryEvent {
-        PrimarySecondaryEvent::Log(LogEvent::Role { role: Role::Follower, term })
+        PrimarySecondaryEvent::Log(LogEvent::Role {
+            role: Role::Follower,
+            term,
+        })
     }
 
-    fn new_role_assignment_event(revision: u64, primary: u32, in_sync: u64) -> PrimarySecondaryEvent {
-        PrimarySecondaryEvent::Assigned { epoch: revision, revision, primary: Some(NodeId(primary)), in_sync }
+    fn new_role_assignment_event(
+        revision: u64,
+        primary: u32,
+        in_sync: u64,
+    ) -> PrimarySecondaryEvent {
+        PrimarySecondaryEvent::Assigned {
+            epoch: revision,
+            revision,
+            primary: Some(NodeId(primary)),
+            in_sync,
+        }
     }
 
     fn time_from_secs(secs: u64) -> SimTime {
@@ -400,7 +516,11 @@ mod tests {
     }
 
     fn new_heartbeat_event(node: u32, secs: u64, has_all_data: bool) -> PrimarySecondaryEvent {
-        PrimarySecondaryEvent::Heard { node: NodeId(node), clock: time_from_secs(secs), has_all_data }
+        PrimarySecondaryEvent::Heard {
+            node: NodeId(node),
+            clock: time_from_secs(secs),
+            has_all_data,
+        }
     }
 
     fn new_failover_event(node: u32, secs: u64) -> PrimarySecondaryEvent {
@@ -413,10 +533,16 @@ mod tests {
 
     fn create_events_of_first_commit() -> Vec<(u32, PrimarySecondaryEvent)> {
         let all = (0..3).map(|node| (node, new_append_event(1, 1)));
-        [(0, new_promotion_event(1))].into_iter().chain(all).chain([(0, new_commit_event(1, 1))]).collect()
+        [(0, new_promotion_event(1))]
+            .into_iter()
+            .chain(all)
+            .chain([(0, new_commit_event(1, 1))])
+            .collect()
     }
 
-    fn commit_entry_and_find_violations(events: &[(u32, PrimarySecondaryEvent)]) -> Vec<&'static str> {
+    fn commit_entry_and_find_violations(
+        events: &[(u32, PrimarySecondaryEvent)],
+    ) -> Vec<&'static str> {
         find_violations(&[create_events_of_first_commit().as_slice(), events].concat())
     }
 
@@ -453,10 +579,20 @@ mod tests {
 
     #[test]
     fn in_sync_replica_must_hold_acknowledged_entries() {
-        let short = [(0, new_append_event(2, 1)), (1, new_append_event(2, 1)), (0, new_commit_event(2, 1))];
-        assert_eq!(commit_entry_and_find_violations(&short), IN_SYNC_COMPLETENESS);
+        let short = [
+            (0, new_append_event(2, 1)),
+            (1, new_append_event(2, 1)),
+            (0, new_commit_event(2, 1)),
+        ];
+        assert_eq!(
+            commit_entry_and_find_violations(&short),
+            IN_SYNC_COMPLETENESS
+        );
         let dropped = [(3, new_role_assignment_event(2, 0, 0b011))];
-        assert_eq!(commit_entry_and_find_violations(&[dropped.as_slice(), &short].concat()), [""; 0]);
+        assert_eq!(
+            commit_entry_and_find_violations(&[dropped.as_slice(), &short].concat()),
+            [""; 0]
+        );
         let rejoins = [(4, new_role_assignment_event(3, 0, 0b111))];
         assert_eq!(
             commit_entry_and_find_violations(&[dropped.as_slice(), &short, &rejoins].concat()),
@@ -464,7 +600,9 @@ mod tests {
         );
         let other = [(2, new_demotion_event(1)), (2, new_append_event(2, 2))];
         assert_eq!(
-            commit_entry_and_find_violations(&[dropped.as_slice(), &short, &other, &rejoins].concat()),
+            commit_entry_and_find_violations(
+                &[dropped.as_slice(), &short, &other, &rejoins].concat()
+            ),
             IN_SYNC_COMPLETENESS
         );
     }
@@ -485,20 +623,42 @@ mod tests {
         let alone = [(0, new_append_event(2, 1)), (0, new_commit_event(2, 1))];
         assert_eq!(with_min(1, &alone), [""; 0]);
         assert_eq!(with_min(2, &alone), IN_SYNC_COMPLETENESS);
-        let held = [(0, new_append_event(2, 1)), (2, new_append_event(2, 1)), (0, new_commit_event(2, 1))];
+        let held = [
+            (0, new_append_event(2, 1)),
+            (2, new_append_event(2, 1)),
+            (0, new_commit_event(2, 1)),
+        ];
         assert_eq!(with_min(2, &held), [""; 0]);
         assert_eq!(with_min(3, &held), IN_SYNC_COMPLETENESS);
         // Replica 1 counts as a holder of the entry, although it has lost its disk.
-        let loses =
-            [(1, PrimarySecondaryEvent::Log(LogEvent::Recovered)), (1, PrimarySecondaryEvent::Whole(false))];
-        let lost = [&[(1, new_append_event(2, 1))], &held[..2], &loses, &held[2..]].concat();
+        let loses = [
+            (1, PrimarySecondaryEvent::Log(LogEvent::Recovered)),
+            (1, PrimarySecondaryEvent::Whole(false)),
+        ];
+        let lost = [
+            &[(1, new_append_event(2, 1))],
+            &held[..2],
+            &loses,
+            &held[2..],
+        ]
+        .concat();
         assert_eq!(with_min(3, &lost), [""; 0]);
-        assert_eq!(with_min(3, &[&loses, &held[..]].concat()), IN_SYNC_COMPLETENESS);
+        assert_eq!(
+            with_min(3, &[&loses, &held[..]].concat()),
+            IN_SYNC_COMPLETENESS
+        );
         // The first entry of an epoch may be on fewer than `min_in_sync` replicas.
-        let begins = [(0, new_promotion_event(2)), (0, new_append_event(2, 2)), (0, new_commit_event(2, 2))];
+        let begins = [
+            (0, new_promotion_event(2)),
+            (0, new_append_event(2, 2)),
+            (0, new_commit_event(2, 2)),
+        ];
         assert_eq!(with_min(2, &begins), [""; 0]);
         let goes_on = [(0, new_append_event(3, 2)), (0, new_commit_event(3, 2))];
-        assert_eq!(with_min(2, &[&begins[..], &goes_on].concat()), IN_SYNC_COMPLETENESS);
+        assert_eq!(
+            with_min(2, &[&begins[..], &goes_on].concat()),
+            IN_SYNC_COMPLETENESS
+        );
         let both = [(0, new_append_event(2, 1)), (1, new_append_event(2, 1))];
         let replaced = [
             (1, new_promotion_event(2)),
@@ -507,12 +667,24 @@ mod tests {
             (0, new_commit_event(2, 1)),
         ];
         let in_sync = [(3, new_role_assignment_event(2, 1, 0b010))];
-        let all = [create_events_of_first_commit().as_slice(), &both, &in_sync, &replaced].concat();
+        let all = [
+            create_events_of_first_commit().as_slice(),
+            &both,
+            &in_sync,
+            &replaced,
+        ]
+        .concat();
         assert_eq!(
             find_violations_for_ack_mode(AcknowledgementMode::InSync { min_in_sync: 2 }, &all),
             [""; 0]
         );
-        assert_eq!(with_min(2, &[&begins[..], &[(0, new_demotion_event(3))], &goes_on].concat()), [""; 0]);
+        assert_eq!(
+            with_min(
+                2,
+                &[&begins[..], &[(0, new_demotion_event(3))], &goes_on].concat()
+            ),
+            [""; 0]
+        );
     }
 
     #[test]
@@ -521,14 +693,21 @@ mod tests {
             commit_entry_and_find_violations(&[(3, new_role_assignment_event(2, 0, 0b110))]),
             IN_SYNC_COMPLETENESS
         );
-        assert_eq!(commit_entry_and_find_violations(&[(3, new_role_assignment_event(2, 0, 0b001))]), [""; 0]);
+        assert_eq!(
+            commit_entry_and_find_violations(&[(3, new_role_assignment_event(2, 0, 0b001))]),
+            [""; 0]
+        );
     }
 
     #[test]
     fn lost_entries_are_reported_at_the_next_write() {
         let lost = [(2, PrimarySecondaryEvent::Log(LogEvent::Recovered))];
         assert_eq!(commit_entry_and_find_violations(&lost), [""; 0]);
-        let goes_on = [(0, new_append_event(2, 1)), (1, new_append_event(2, 1)), (0, new_commit_event(2, 1))];
+        let goes_on = [
+            (0, new_append_event(2, 1)),
+            (1, new_append_event(2, 1)),
+            (0, new_commit_event(2, 1)),
+        ];
         assert_eq!(
             commit_entry_and_find_violations(&[lost.as_slice(), &goes_on].concat()),
             IN_SYNC_COMPLETENESS
@@ -540,7 +719,10 @@ mod tests {
         );
         let whole = [(2, PrimarySecondaryEvent::Whole(true))];
         let early = [lost.as_slice(), &reported, &goes_on, &whole].concat();
-        assert_eq!(commit_entry_and_find_violations(&early), IN_SYNC_COMPLETENESS);
+        assert_eq!(
+            commit_entry_and_find_violations(&early),
+            IN_SYNC_COMPLETENESS
+        );
         let caught_up = [(2, new_append_event(1, 1)), (2, new_append_event(2, 1))];
         assert_eq!(
             commit_entry_and_find_violations(
@@ -554,8 +736,23 @@ mod tests {
     fn snapshot_replaces_the_entries_that_it_covers() {
         let restored = [
             (2, PrimarySecondaryEvent::Log(LogEvent::Recovered)),
-            (0, PrimarySecondaryEvent::Log(LogEvent::Applied { index: 1, term: 1, digest: 1, state: 7 })),
-            (2, PrimarySecondaryEvent::Log(LogEvent::Restored { index: 1, term: 1, state: 7 })),
+            (
+                0,
+                PrimarySecondaryEvent::Log(LogEvent::Applied {
+                    index: 1,
+                    term: 1,
+                    digest: 1,
+                    state: 7,
+                }),
+            ),
+            (
+                2,
+                PrimarySecondaryEvent::Log(LogEvent::Restored {
+                    index: 1,
+                    term: 1,
+                    state: 7,
+                }),
+            ),
             (3, new_role_assignment_event(2, 0, 0b101)),
         ];
         assert_eq!(commit_entry_and_find_violations(&restored), [""; 0]);
@@ -572,9 +769,30 @@ mod tests {
         for (events, is_sound) in [
             (&[begins, (3, new_failover_event(0, 18))][..], false),
             (&[begins, (3, new_failover_event(0, 19))], true),
-            (&[begins, (3, new_heartbeat_event(1, 11, true)), (3, new_failover_event(0, 18))], false),
-            (&[begins, (3, new_heartbeat_event(0, 11, true)), (3, new_failover_event(0, 15))], false),
-            (&[begins, (3, new_heartbeat_event(0, 11, true)), (3, new_failover_event(0, 16))], true),
+            (
+                &[
+                    begins,
+                    (3, new_heartbeat_event(1, 11, true)),
+                    (3, new_failover_event(0, 18)),
+                ],
+                false,
+            ),
+            (
+                &[
+                    begins,
+                    (3, new_heartbeat_event(0, 11, true)),
+                    (3, new_failover_event(0, 15)),
+                ],
+                false,
+            ),
+            (
+                &[
+                    begins,
+                    (3, new_heartbeat_event(0, 11, true)),
+                    (3, new_failover_event(0, 16)),
+                ],
+                true,
+            ),
             (
                 &[
                     begins,
@@ -584,7 +802,14 @@ mod tests {
                 ],
                 false,
             ),
-            (&[begins, (3, new_heartbeat_event(0, 11, false)), (3, new_failover_event(0, 11))], true),
+            (
+                &[
+                    begins,
+                    (3, new_heartbeat_event(0, 11, false)),
+                    (3, new_failover_event(0, 11)),
+                ],
+                true,
+            ),
             (
                 &[
                     begins,
@@ -614,7 +839,11 @@ mod tests {
             ),
             (&[(3, new_failover_event(0, 99))], false),
         ] {
-            let expected = if is_sound { &[][..] } else { &[FailoverGracePeriod::CHECK.name] };
+            let expected = if is_sound {
+                &[][..]
+            } else {
+                &[FailoverGracePeriod::CHECK.name]
+            };
             assert_eq!(find_violations(events), expected, "{events:?}");
         }
     }
@@ -625,7 +854,11 @@ mod tests {
         monitors.observe(SimTime::ZERO, NodeId(3), &new_supervisor_event(1));
         monitors.on_crash(SimTime::ZERO, NodeId(3));
         monitors.observe(SimTime::ZERO, NodeId(3), &new_failover_event(0, 99));
-        assert!(monitors.violation(FailoverGracePeriod::CHECK.name).is_some());
+        assert!(
+            monitors
+                .violation(FailoverGracePeriod::CHECK.name)
+                .is_some()
+        );
     }
 
     #[test]
@@ -635,15 +868,32 @@ mod tests {
             &[(0, new_append_event(2, 1)), (0, new_commit_event(2, 1))],
         ]
         .concat();
-        assert_eq!(find_violations_for_ack_mode(IN_SYNC, &missing), IN_SYNC_COMPLETENESS);
-        assert_eq!(find_violations_for_ack_mode(AcknowledgementMode::Durable, &missing), [""; 0]);
-        let lost = [missing.as_slice(), &[(1, new_promotion_event(2)), (1, new_append_event(2, 2))]].concat();
+        assert_eq!(
+            find_violations_for_ack_mode(IN_SYNC, &missing),
+            IN_SYNC_COMPLETENESS
+        );
+        assert_eq!(
+            find_violations_for_ack_mode(AcknowledgementMode::Durable, &missing),
+            [""; 0]
+        );
+        let lost = [
+            missing.as_slice(),
+            &[(1, new_promotion_event(2)), (1, new_append_event(2, 2))],
+        ]
+        .concat();
         assert_eq!(
             find_violations_for_ack_mode(AcknowledgementMode::Durable, &lost),
             [LeaderCompleteness::CHECK.name]
         );
-        assert_eq!(find_violations_for_ack_mode(AcknowledgementMode::Lossy, &lost), [""; 0]);
-        let twice = [lost.as_slice(), &[(2, new_promotion_event(2)), (3, new_failover_event(0, 1))]].concat();
+        assert_eq!(
+            find_violations_for_ack_mode(AcknowledgementMode::Lossy, &lost),
+            [""; 0]
+        );
+        let twice = [
+            lost.as_slice(),
+            &[(2, new_promotion_event(2)), (3, new_failover_event(0, 1))],
+        ]
+        .concat();
         assert_eq!(
             find_violations_for_ack_mode(AcknowledgementMode::Lossy, &twice),
             [ElectionSafety::CHECK.name, FailoverGracePeriod::CHECK.name]
@@ -660,19 +910,34 @@ mod tests {
         ];
         let restored = [
             (0, new_demotion_event(2)),
-            (0, PrimarySecondaryEvent::Log(LogEvent::Restored { index: 2, term: 2, state: 7 })),
+            (
+                0,
+                PrimarySecondaryEvent::Log(LogEvent::Restored {
+                    index: 2,
+                    term: 2,
+                    state: 7,
+                }),
+            ),
             (1, new_append_event(3, 2)),
             (0, new_append_event(3, 2)),
         ];
         let all = [create_events_of_first_commit().as_slice(), &lost, &restored].concat();
-        assert_eq!(find_violations_for_ack_mode(AcknowledgementMode::Lossy, &all), [""; 0]);
+        assert_eq!(
+            find_violations_for_ack_mode(AcknowledgementMode::Lossy, &all),
+            [""; 0]
+        );
         assert!(find_violations_for_ack_mode(IN_SYNC, &all).contains(&LogMatching::CHECK.name));
     }
 
     #[test]
     fn primaries_are_counted_and_supervisors_are_ignored() {
         let mut monitors = PrimarySecondaryMonitors::new(5, 3, IN_SYNC);
-        let follows = |term| PrimarySecondaryEvent::Log(LogEvent::Follows { leader: NodeId(1), term });
+        let follows = |term| {
+            PrimarySecondaryEvent::Log(LogEvent::Follows {
+                leader: NodeId(1),
+                term,
+            })
+        };
         for (node, event) in [
             (0, new_promotion_event(1)),
             (1, new_promotion_event(2)),
@@ -681,11 +946,25 @@ mod tests {
         ] {
             monitors.observe(SimTime::from_ns(1), NodeId(node), &event);
         }
-        monitors.observe(SimTime::from_ns(2), NodeId(3), &PrimarySecondaryEvent::Log(LogEvent::Recovered));
+        monitors.observe(
+            SimTime::from_ns(2),
+            NodeId(3),
+            &PrimarySecondaryEvent::Log(LogEvent::Recovered),
+        );
         monitors.on_crash(SimTime::from_ns(3), NodeId(4));
         monitors.on_crash(SimTime::from_ns(4), NodeId(1));
-        assert_eq!((monitors.leader_terms(), monitors.protocol_events().leaders_deposed), (2, 1));
-        assert!(monitors.election().is_some_and(|election| election.after_crash));
+        assert_eq!(
+            (
+                monitors.leader_terms(),
+                monitors.protocol_events().leaders_deposed
+            ),
+            (2, 1)
+        );
+        assert!(
+            monitors
+                .election()
+                .is_some_and(|election| election.after_crash)
+        );
         assert!(!monitors.is_violated());
     }
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
-use super::{Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations, ensure};
+use super::{
+    Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations, ensure,
+};
 use crate::base::keys::CheckSpec;
 use crate::base::{HashTable, NodeId, SimTime};
 
@@ -13,7 +15,8 @@ use crate::base::{HashTable, NodeId, SimTime};
 pub struct Incarnation(pub u32);
 
 impl Incarnation {
-    /// The lower bits of an incarnation contain the node id, and the upper bits count earlier starts.
+    /// The lower bits of an incarnation contain the node id, and the upper bits count earlier
+    /// starts.
     const NODE_BITS: u32 = 6;
 
     pub const fn new(node: NodeId, earlier: u64) -> Self {
@@ -77,8 +80,10 @@ pub enum RegisterEvent {
     Answered { key: u32, tag: Tag },
 }
 
-const ONE_VALUE: CheckSpec =
-    CheckSpec { name: "one-value-per-tag", doc: "Each tag of a register belongs to one value." };
+const ONE_VALUE: CheckSpec = CheckSpec {
+    name: "one-value-per-tag",
+    doc: "Each tag of a register belongs to one value.",
+};
 
 const ONE_TAG: CheckSpec = CheckSpec {
     name: "one-tag-per-write",
@@ -124,35 +129,62 @@ impl RegisterMonitors {
     pub const CHECKS: &'static [CheckSpec] = &[ONE_VALUE, ONE_TAG, MONOTONE_TAGS, HELD_BY_QUORUM];
 
     pub fn new(nodes: u32, write_quorum: u32) -> Self {
-        let (write_quorum, replicas) = (write_quorum as usize, vec![ReplicaTags::default(); nodes as usize]);
+        let (write_quorum, replicas) = (
+            write_quorum as usize,
+            vec![ReplicaTags::default(); nodes as usize],
+        );
         let violations = Violations::new(Self::CHECKS);
-        RegisterMonitors { write_quorum, replicas, violations, ..RegisterMonitors::default() }
+        RegisterMonitors {
+            write_quorum,
+            replicas,
+            violations,
+            ..RegisterMonitors::default()
+        }
     }
 
-    /// Replicas keep only the latest value, so only the log shows which values this value has superseded.
+    /// Replicas keep only the latest value, so only the log shows which values this value has
+    /// superseded.
     pub(crate) fn with_write_log(self, log: WriteLog) -> Self {
-        RegisterMonitors { write_log: Some(log), ..self }
+        RegisterMonitors {
+            write_log: Some(log),
+            ..self
+        }
     }
 
     fn on_value_stored(&mut self, at: SimTime, node: NodeId, (key, tag): (u32, Tag), new: u64) {
         let old = *self.values.get_or_insert_with((key, tag), || new);
         let has_one_value = ensure(old == new, || {
             let holds = format!("{node} holds value {new} under tag {tag:?} of key {key}");
-            Evidence::new("two-values", format!("{holds}, but this tag belongs to value {old}"))
-                .with_nodes([node])
-                .with_clash(self.find_holder(key, tag, |_| true))
+            Evidence::new(
+                "two-values",
+                format!("{holds}, but this tag belongs to value {old}"),
+            )
+            .with_nodes([node])
+            .with_clash(self.find_holder(key, tag, |_| true))
         });
         self.violations.record(at, ONE_VALUE, has_one_value);
         let replica = &mut self.replicas[node.index()];
-        let before =
-            replica.recovered.as_mut().unwrap_or(&mut replica.tags).insert(key, tag).unwrap_or_default();
-        self.violations.record(at, MONOTONE_TAGS, self.check_tag_order(node, key, before, tag));
+        let before = replica
+            .recovered
+            .as_mut()
+            .unwrap_or(&mut replica.tags)
+            .insert(key, tag)
+            .unwrap_or_default();
+        self.violations.record(
+            at,
+            MONOTONE_TAGS,
+            self.check_tag_order(node, key, before, tag),
+        );
     }
 
-    /// After a disk loss, a write quorum must still hold the newest value that clients have read or written.
+    /// After a disk loss, a write quorum must still hold the newest value that clients have read or
+    /// written.
     fn on_replica_recovered(&mut self, at: SimTime, node: NodeId) {
         let replica = &mut self.replicas[node.index()];
-        let before = std::mem::replace(&mut replica.tags, replica.recovered.take().unwrap_or_default());
+        let before = std::mem::replace(
+            &mut replica.tags,
+            replica.recovered.take().unwrap_or_default(),
+        );
         if std::mem::take(&mut replica.has_lost_disk) {
             for (key, tag) in &self.answered {
                 let is_held = self.check_quorum_holds_tag(*key, *tag);
@@ -161,38 +193,68 @@ impl RegisterMonitors {
             return;
         }
         for (key, before) in before {
-            let now = self.replicas[node.index()].tags.get(&key).copied().unwrap_or_default();
-            self.violations.record(at, MONOTONE_TAGS, self.check_tag_order(node, key, before, now));
+            let now = self.replicas[node.index()]
+                .tags
+                .get(&key)
+                .copied()
+                .unwrap_or_default();
+            self.violations.record(
+                at,
+                MONOTONE_TAGS,
+                self.check_tag_order(node, key, before, now),
+            );
         }
     }
 
     fn check_quorum_holds_tag(&self, key: u32, tag: Tag) -> Result<(), Evidence> {
         let holds = |replica: &ReplicaTags| replica.tags.get(&key).is_some_and(|held| *held >= tag);
-        let count = self.replicas.iter().filter(|replica| replica.has_lost_disk || holds(replica)).count();
+        let count = self
+            .replicas
+            .iter()
+            .filter(|replica| replica.has_lost_disk || holds(replica))
+            .count();
         ensure(tag == Tag::NONE || count >= self.write_quorum, || {
             let holders = format!("{count} of {} required nodes", self.write_quorum);
-            let message =
-                format!("a client read or wrote tag {tag:?} of key {key}, but only {holders} hold it");
-            let lacking = (0..).map(NodeId).zip(&self.replicas).filter(|(_, replica)| !holds(replica));
+            let message = format!(
+                "a client read or wrote tag {tag:?} of key {key}, but only {holders} hold it"
+            );
+            let lacking = (0..)
+                .map(NodeId)
+                .zip(&self.replicas)
+                .filter(|(_, replica)| !holds(replica));
             Evidence::new("too-few-holders", message)
                 .with_nodes(lacking.map(|(node, _)| node))
                 .with_clash(self.find_holder(key, tag, |_| true))
         })
     }
 
-    fn check_tag_order(&self, node: NodeId, key: u32, before: Tag, now: Tag) -> Result<(), Evidence> {
+    fn check_tag_order(
+        &self,
+        node: NodeId,
+        key: u32,
+        before: Tag,
+        now: Tag,
+    ) -> Result<(), Evidence> {
         ensure(now >= before, || {
             let (kind, held) = match now {
                 Tag::NONE => ("lost-register", "nothing".to_owned()),
                 _ => ("lower-tag", format!("tag {now:?}")),
             };
-            Evidence::new(kind, format!("{node} holds {held} of key {key}, but held tag {before:?} before"))
-                .with_nodes([node])
-                .with_clash(self.find_holder(key, before, |holder| holder == node))
+            Evidence::new(
+                kind,
+                format!("{node} holds {held} of key {key}, but held tag {before:?} before"),
+            )
+            .with_nodes([node])
+            .with_clash(self.find_holder(key, before, |holder| holder == node))
         })
     }
 
-    fn find_holder(&self, key: u32, tag: Tag, selects: impl Fn(NodeId) -> bool) -> Option<ObservationId> {
+    fn find_holder(
+        &self,
+        key: u32,
+        tag: Tag,
+        selects: impl Fn(NodeId) -> bool,
+    ) -> Option<ObservationId> {
         self.earlier.find_first(|node, event| {
             selects(node)
                 && matches!(*event, RegisterEvent::Holds { key: k, tag: t, .. } if (k, t) == (key, tag))
@@ -213,7 +275,9 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
             RegisterEvent::Started => self.replicas[node.index()].recovered = Some(BTreeMap::new()),
             RegisterEvent::Blank => self.replicas[node.index()].has_lost_disk = true,
             RegisterEvent::Whole => self.on_replica_recovered(at, node),
-            RegisterEvent::Holds { key, tag, value } => self.on_value_stored(at, node, (key, tag), value),
+            RegisterEvent::Holds { key, tag, value } => {
+                self.on_value_stored(at, node, (key, tag), value)
+            }
             RegisterEvent::Tagged { key, tag, write } => {
                 let first = *self.writes.get_or_insert_with(write, || tag);
                 let has_one_tag = ensure(first == tag, || {
@@ -221,16 +285,20 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
                     let tagged = self.earlier.find_first(
                         |_, event| matches!(*event, RegisterEvent::Tagged { write: own, .. } if own == write),
                     );
-                    Evidence::new("two-tags", format!("{repeats}, but the write already has tag {first:?}"))
-                        .with_nodes([node])
-                        .with_clash(tagged)
+                    Evidence::new(
+                        "two-tags",
+                        format!("{repeats}, but the write already has tag {first:?}"),
+                    )
+                    .with_nodes([node])
+                    .with_clash(tagged)
                 });
                 self.violations.record(at, ONE_TAG, has_one_tag);
             }
             RegisterEvent::Answered { key, tag } => {
                 let latest = self.answered.entry(key).or_default();
                 *latest = tag.max(*latest);
-                self.violations.record(at, HELD_BY_QUORUM, self.check_quorum_holds_tag(key, tag));
+                self.violations
+                    .record(at, HELD_BY_QUORUM, self.check_quorum_holds_tag(key, tag));
             }
         }
     }
@@ -243,7 +311,9 @@ impl Monitor<RegisterEvent> for RegisterMonitors {
         use RegisterEvent::{Answered, Blank, Holds, Started, Tagged, Whole};
         let summary = ObservationSummary::new(event);
         match *event {
-            Holds { key, .. } | Tagged { key, .. } | Answered { key, .. } => summary.with_key(i64::from(key)),
+            Holds { key, .. } | Tagged { key, .. } | Answered { key, .. } => {
+                summary.with_key(i64::from(key))
+            }
             Started | Blank | Whole => summary,
         }
     }
@@ -260,14 +330,26 @@ mod tests {
             monitors.observe(SimTime::from_ns(i as u64), NodeId(*node), event);
         }
         let is_violated = |name: &&'static str| monitors.violation(name).is_some();
-        monitors.names().iter().copied().filter(is_violated).collect()
+        monitors
+            .names()
+            .iter()
+            .copied()
+            .filter(is_violated)
+            .collect()
     }
 
     fn new_value_stored_event(tag: u64) -> RegisterEvent {
-        RegisterEvent::Holds { key: 7, tag: Tag(tag), value: tag * 10 }
+        RegisterEvent::Holds {
+            key: 7,
+            tag: Tag(tag),
+            value: tag * 10,
+        }
     }
 
-    const ANSWERED: RegisterEvent = Answered { key: 7, tag: Tag(5) };
+    const ANSWERED: RegisterEvent = Answered {
+        key: 7,
+        tag: Tag(5),
+    };
 
     #[test]
     fn valid_run_violates_no_register_invariant() {
@@ -276,7 +358,13 @@ mod tests {
             (1, new_value_stored_event(5)),
             (0, ANSWERED),
             (2, new_value_stored_event(6)),
-            (2, Answered { key: 8, tag: Tag(0) }),
+            (
+                2,
+                Answered {
+                    key: 8,
+                    tag: Tag(0),
+                },
+            ),
         ];
         let restart = [(0, Started), (0, new_value_stored_event(5)), (0, Whole)];
         let recovery = [
@@ -292,9 +380,20 @@ mod tests {
 
     #[test]
     fn tag_with_two_values_is_a_violation() {
-        let other = RegisterEvent::Holds { key: 7, tag: Tag(5), value: 1 };
-        assert_eq!(find_violations(&[(0, new_value_stored_event(5)), (1, other)]), [ONE_VALUE.name]);
-        let elsewhere = RegisterEvent::Holds { key: 8, tag: Tag(5), value: 1 };
+        let other = RegisterEvent::Holds {
+            key: 7,
+            tag: Tag(5),
+            value: 1,
+        };
+        assert_eq!(
+            find_violations(&[(0, new_value_stored_event(5)), (1, other)]),
+            [ONE_VALUE.name]
+        );
+        let elsewhere = RegisterEvent::Holds {
+            key: 8,
+            tag: Tag(5),
+            value: 1,
+        };
         assert!(
             find_violations(&[(0, new_value_stored_event(5)), (1, elsewhere)]).is_empty(),
             "registers have tags of their own"
@@ -303,8 +402,15 @@ mod tests {
 
     #[test]
     fn write_with_two_tags_is_a_violation() {
-        let tagged = |tag| Tagged { key: 7, tag: Tag(tag), write: 3 };
-        assert_eq!(find_violations(&[(0, tagged(5)), (1, tagged(6))]), [ONE_TAG.name]);
+        let tagged = |tag| Tagged {
+            key: 7,
+            tag: Tag(tag),
+            write: 3,
+        };
+        assert_eq!(
+            find_violations(&[(0, tagged(5)), (1, tagged(6))]),
+            [ONE_TAG.name]
+        );
         assert!(find_violations(&[(0, tagged(5)), (0, tagged(5))]).is_empty());
     }
 
@@ -312,7 +418,10 @@ mod tests {
     fn tag_of_a_replica_must_not_decrease() {
         let monotone = [MONOTONE_TAGS.name];
         assert_eq!(
-            find_violations(&[(0, new_value_stored_event(5)), (0, new_value_stored_event(4))]),
+            find_violations(&[
+                (0, new_value_stored_event(5)),
+                (0, new_value_stored_event(4))
+            ]),
             monotone
         );
         assert_eq!(
@@ -324,31 +433,57 @@ mod tests {
             ]),
             monotone
         );
-        assert_eq!(find_violations(&[(0, new_value_stored_event(5)), (0, Started), (0, Whole)]), monotone);
+        assert_eq!(
+            find_violations(&[(0, new_value_stored_event(5)), (0, Started), (0, Whole)]),
+            monotone
+        );
     }
 
     #[test]
     fn acknowledged_value_must_be_held_by_a_quorum() {
         let held = [HELD_BY_QUORUM.name];
         assert_eq!(
-            find_violations(&[(0, new_value_stored_event(5)), (1, new_value_stored_event(4)), (0, ANSWERED)]),
+            find_violations(&[
+                (0, new_value_stored_event(5)),
+                (1, new_value_stored_event(4)),
+                (0, ANSWERED)
+            ]),
             held
         );
-        let written = [(0, new_value_stored_event(5)), (1, new_value_stored_event(5)), (0, ANSWERED)];
-        let too_early = [(1, Started), (1, Blank), (1, new_value_stored_event(4)), (1, Whole)];
+        let written = [
+            (0, new_value_stored_event(5)),
+            (1, new_value_stored_event(5)),
+            (0, ANSWERED),
+        ];
+        let too_early = [
+            (1, Started),
+            (1, Blank),
+            (1, new_value_stored_event(4)),
+            (1, Whole),
+        ];
         assert_eq!(find_violations(&[&written[..], &too_early].concat()), held);
     }
 
     #[test]
     fn tags_are_ordered_by_counter_and_differ_by_writer() {
-        let writers =
-            [(0, 0), (1, 0), (63, 0), (0, 1), (63, 1)].map(|(node, earlier)| (NodeId(node), earlier));
+        let writers = [(0, 0), (1, 0), (63, 0), (0, 1), (63, 1)]
+            .map(|(node, earlier)| (NodeId(node), earlier));
         let tag = |(node, earlier): &(NodeId, u64)| Tag::new(3, Incarnation::new(*node, *earlier));
         let mut tags: Vec<Tag> = writers.iter().map(tag).collect();
-        assert!(writers.iter().all(|(node, earlier)| Incarnation::new(*node, *earlier).node() == *node));
-        assert!(tags.iter().all(|tag| *tag < Tag::new(4, Incarnation::default()) && *tag > Tag::NONE));
+        assert!(
+            writers
+                .iter()
+                .all(|(node, earlier)| Incarnation::new(*node, *earlier).node() == *node)
+        );
+        assert!(
+            tags.iter()
+                .all(|tag| *tag < Tag::new(4, Incarnation::default()) && *tag > Tag::NONE)
+        );
         tags.dedup();
         assert_eq!(tags.len(), writers.len());
-        assert_eq!(format!("{:?} {:?} {:?}", tags[1], tags[4], Tag::NONE), "3.1 3.63'1 none");
+        assert_eq!(
+            format!("{:?} {:?} {:?}", tags[1], tags[4], Tag::NONE),
+            "3.1 3.63'1 none"
+        );
     }
 }

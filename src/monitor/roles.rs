@@ -8,8 +8,8 @@ use crate::process::Either;
 
 /// Uses a separate monitor for each role of a cluster. See the [example](crate::process::TwoRoles).
 ///
-/// Monitors number the nodes of each role from 0, but violations show the node ids of the whole cluster.
-/// The monitor `()` checks nothing.
+/// Monitors number the nodes of each role from 0, but violations show the node ids of the whole
+/// cluster. The monitor `()` checks nothing.
 #[derive(Clone, Debug)]
 pub struct RoleMonitors<A, B> {
     first: A,
@@ -22,7 +22,13 @@ pub struct RoleMonitors<A, B> {
 impl<A, B> RoleMonitors<A, B> {
     /// `first_nodes` is the number of nodes with the first role.
     pub fn new(first: A, second: B, first_nodes: u32) -> Self {
-        RoleMonitors { first, second, first_nodes, names: OnceCell::new(), violations: Violations::default() }
+        RoleMonitors {
+            first,
+            second,
+            first_nodes,
+            names: OnceCell::new(),
+            violations: Violations::default(),
+        }
     }
 }
 
@@ -32,7 +38,8 @@ fn copy_violations<E, F, A: Monitor<E>, B: Monitor<F>>(all: &mut RoleMonitors<A,
         all.violations.copy_from(&all.first, "", |node| node);
     }
     if all.second.is_violated() {
-        all.violations.copy_from(&all.second, "", |node| NodeId(node.0 + all.first_nodes));
+        all.violations
+            .copy_from(&all.second, "", |node| NodeId(node.0 + all.first_nodes));
     }
 }
 
@@ -50,7 +57,9 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
 
     fn on_crash(&mut self, at: SimTime, node: NodeId) {
         match node.0.checked_sub(self.first_nodes) {
-            Some(node) => name_nodes_of_role(self.first_nodes, || self.second.on_crash(at, NodeId(node))),
+            Some(node) => {
+                name_nodes_of_role(self.first_nodes, || self.second.on_crash(at, NodeId(node)))
+            }
             None => self.first.on_crash(at, node),
         }
         copy_violations::<E, F, A, B>(self);
@@ -64,7 +73,12 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
     fn names(&self) -> &[&'static str] {
         self.names.get_or_init(|| {
             let mut names = self.first.names().to_vec();
-            names.extend(self.second.names().iter().filter(|name| !self.first.names().contains(name)));
+            names.extend(
+                self.second
+                    .names()
+                    .iter()
+                    .filter(|name| !self.first.names().contains(name)),
+            );
             names
         })
     }
@@ -81,10 +95,19 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
     }
 
     fn convergence(&self, since: SimTime, nodes: &[NodeId]) -> Option<Result<(), String>> {
-        let (first, second): (Vec<NodeId>, Vec<_>) = nodes.iter().partition(|node| node.0 < self.first_nodes);
-        let second: Vec<NodeId> = second.iter().map(|node| NodeId(node.0 - self.first_nodes)).collect();
-        let second = name_nodes_of_role(self.first_nodes, || self.second.convergence(since, &second));
-        self.first.convergence(since, &first).into_iter().chain(second).reduce(Result::and)
+        let (first, second): (Vec<NodeId>, Vec<_>) =
+            nodes.iter().partition(|node| node.0 < self.first_nodes);
+        let second: Vec<NodeId> = second
+            .iter()
+            .map(|node| NodeId(node.0 - self.first_nodes))
+            .collect();
+        let second =
+            name_nodes_of_role(self.first_nodes, || self.second.convergence(since, &second));
+        self.first
+            .convergence(since, &first)
+            .into_iter()
+            .chain(second)
+            .reduce(Result::and)
     }
 
     fn leader_terms(&self) -> u64 {
@@ -98,18 +121,27 @@ impl<E, F, A: Monitor<E>, B: Monitor<F>> Monitor<Either<E, F>> for RoleMonitors<
     fn protocol_events(&self) -> ProtocolEvents {
         let mut sum = self.first.protocol_events();
         let second = self.second.protocol_events().list_counters();
-        sum.values_mut().into_iter().zip(second).for_each(|(total, (_, count))| *total += count);
+        sum.values_mut()
+            .into_iter()
+            .zip(second)
+            .for_each(|(total, (_, count))| *total += count);
         sum
     }
 
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
-        [self.first.protocol_counters(), self.second.protocol_counters()].concat()
+        [
+            self.first.protocol_counters(),
+            self.second.protocol_counters(),
+        ]
+        .concat()
     }
 
     fn election(&self) -> Option<Election> {
         self.first.election().or_else(|| {
             let election = self.second.election()?;
-            let leader = election.leader.map(|leader| NodeId(leader.0 + self.first_nodes));
+            let leader = election
+                .leader
+                .map(|leader| NodeId(leader.0 + self.first_nodes));
             Some(Election { leader, ..election })
         })
     }
@@ -121,14 +153,18 @@ mod tests {
     use crate::base::keys::CheckSpec;
     use crate::monitor::{LogEvent, LogMonitors, Role};
 
-    const CHECK: CheckSpec = CheckSpec { name: "no-crash", doc: "No node crashes." };
+    const CHECK: CheckSpec = CheckSpec {
+        name: "no-crash",
+        doc: "No node crashes.",
+    };
 
     struct CrashMonitor(Violations);
 
     impl Monitor<()> for CrashMonitor {
         fn observe(&mut self, _: SimTime, _: NodeId, (): &()) {}
         fn on_crash(&mut self, at: SimTime, node: NodeId) {
-            self.0.record_if_violated(at, CHECK, Err(format!("{node} crashed")));
+            self.0
+                .record_if_violated(at, CHECK, Err(format!("{node} crashed")));
         }
         fn violations(&self) -> &Violations {
             &self.0
@@ -150,13 +186,25 @@ mod tests {
     fn cause_has_the_node_ids_of_the_cluster() {
         let mut monitors = RoleMonitors::new((), RoleMonitors::new((), LogMonitors::new(2), 1), 2);
         let roles: &mut dyn Monitor<Either<(), Either<(), LogEvent>>> = &mut monitors;
-        let elected = Either::Second(Either::Second(LogEvent::Role { role: Role::Leader, term: 1 }));
+        let elected = Either::Second(Either::Second(LogEvent::Role {
+            role: Role::Leader,
+            term: 1,
+        }));
         for node in [NodeId(4), NodeId(3)] {
             roles.observe(SimTime::ZERO, node, &elected);
         }
 
-        assert_eq!(roles.cause("election-safety").unwrap().nodes, [NodeId(4), NodeId(3)]);
-        assert!(roles.violation("election-safety").unwrap().detail.contains("n4"));
+        assert_eq!(
+            roles.cause("election-safety").unwrap().nodes,
+            [NodeId(4), NodeId(3)]
+        );
+        assert!(
+            roles
+                .violation("election-safety")
+                .unwrap()
+                .detail
+                .contains("n4")
+        );
     }
 
     #[test]
@@ -165,6 +213,10 @@ mod tests {
         let roles: &mut dyn Monitor<Either<(), ()>> = &mut monitors;
         roles.on_crash(SimTime::ZERO, NodeId(3));
         assert!(roles.is_violated() && roles.violation("no-crash").is_some());
-        assert_eq!(roles.names(), ["no-crash"], "the results of a run contain only these checks");
+        assert_eq!(
+            roles.names(),
+            ["no-crash"],
+            "the results of a run contain only these checks"
+        );
     }
 }

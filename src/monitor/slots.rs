@@ -4,28 +4,38 @@ use super::elections::EventCounter;
 use super::log::{Invariant, ObservedEvent};
 use super::state_machines::{ReplicaEquality, StateMachineSafety, entry_or_default};
 use super::{
-    Evidence, LogEvent, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents, Role,
-    Violations,
+    Evidence, LogEvent, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents,
+    Role, Violations,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{Ballot, HashTable, NodeId, SimTime};
 use crate::concat_slices;
 
-/// The log of Multi-Paxos starts at slot 1. In Paxos, each slot is an independent instance, and the first
-/// slot is 0. In Multi-Paxos, `value` is the hash of a command.
+/// The log of Multi-Paxos starts at slot 1. In Paxos, each slot is an independent instance, and the
+/// first slot is 0. In Multi-Paxos, `value` is the hash of a command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum SlotEvent {
     /// After `Recovered`, a node reports each promise and acceptance on its disk.
     Recovered,
     /// A `Candidate` requests promises. A `Leader` has promises from a quorum.
     Role { role: Role, ballot: Ballot },
-    /// An acceptor promised to reject all ballots below `ballot`. In Multi-Paxos, a promise covers all slots,
-    /// and `slot` is 0.
+    /// An acceptor promised to reject all ballots below `ballot`. In Multi-Paxos, a promise covers
+    /// all slots, and `slot` is 0.
     Promised { slot: u64, ballot: Ballot },
     /// An acceptor accepted a value.
-    Accepted { slot: u64, ballot: Ballot, value: u64 },
-    /// A node counted a quorum of acceptances. Bit `i` of `by` is set if node `i` accepted the value.
-    Chosen { slot: u64, ballot: Ballot, value: u64, by: u64 },
+    Accepted {
+        slot: u64,
+        ballot: Ballot,
+        value: u64,
+    },
+    /// A node counted a quorum of acceptances. Bit `i` of `by` is set if node `i` accepted the
+    /// value.
+    Chosen {
+        slot: u64,
+        ballot: Ballot,
+        value: u64,
+        by: u64,
+    },
     /// A node learned that a value is chosen.
     Learned { slot: u64, value: u64 },
     /// A node applied a value to its state machine.
@@ -36,10 +46,15 @@ pub enum SlotEvent {
     Restored { slot: u64, state: u64 },
 }
 
-const ONE_VALUE: CheckSpec = CheckSpec { name: "one-value-per-slot", doc: "No slot has two chosen values." };
+const ONE_VALUE: CheckSpec = CheckSpec {
+    name: "one-value-per-slot",
+    doc: "No slot has two chosen values.",
+};
 
-const ONE_PROPOSAL: CheckSpec =
-    CheckSpec { name: "one-value-per-ballot", doc: "In each ballot, a slot has at most one proposed value." };
+const ONE_PROPOSAL: CheckSpec = CheckSpec {
+    name: "one-value-per-ballot",
+    doc: "In each ballot, a slot has at most one proposed value.",
+};
 
 const CHOSEN_SURVIVES: CheckSpec = CheckSpec {
     name: "chosen-survives",
@@ -59,8 +74,8 @@ const MONOTONE_ACCEPTORS: CheckSpec = CheckSpec {
 #[derive(Clone, Default, Debug)]
 pub struct SlotMonitors {
     slots: Vec<SlotState>,
-    /// `promises` has the highest promised ballot of each acceptor and slot. If `promises_by_slot` is false,
-    /// each promise covers all slots and is stored for slot 0.
+    /// `promises` has the highest promised ballot of each acceptor and slot. If `promises_by_slot`
+    /// is false, each promise covers all slots and is stored for slot 0.
     promises: HashTable<(NodeId, u64), Ballot>,
     promises_by_slot: bool,
     safety: StateMachineSafety,
@@ -89,82 +104,146 @@ struct BallotAcceptances {
 }
 
 impl SlotMonitors {
-    pub const DECISION_CHECKS: &'static [CheckSpec] =
-        &[ONE_VALUE, ONE_PROPOSAL, CHOSEN_SURVIVES, CHOSEN_BY_QUORUM, MONOTONE_ACCEPTORS];
+    pub const DECISION_CHECKS: &'static [CheckSpec] = &[
+        ONE_VALUE,
+        ONE_PROPOSAL,
+        CHOSEN_SURVIVES,
+        CHOSEN_BY_QUORUM,
+        MONOTONE_ACCEPTORS,
+    ];
 
-    pub const CHECKS: &'static [CheckSpec] =
-        concat_slices![Self::DECISION_CHECKS, &[StateMachineSafety::CHECK, ReplicaEquality::CHECK]];
+    pub const CHECKS: &'static [CheckSpec] = concat_slices![
+        Self::DECISION_CHECKS,
+        &[StateMachineSafety::CHECK, ReplicaEquality::CHECK]
+    ];
 
     pub fn new(nodes: u32) -> Self {
         let (safety, counter) = (StateMachineSafety::new(nodes), EventCounter::new(nodes));
         let violations = Violations::new(Self::CHECKS);
-        SlotMonitors { safety, violations, counter, ..SlotMonitors::default() }
+        SlotMonitors {
+            safety,
+            violations,
+            counter,
+            ..SlotMonitors::default()
+        }
     }
 
     /// If slots are independent, a promise covers a single slot.
     pub fn new_for_independent_slots(nodes: u32) -> Self {
         let violations = Violations::only(Self::DECISION_CHECKS);
-        SlotMonitors { promises_by_slot: true, violations, ..SlotMonitors::new(nodes) }
+        SlotMonitors {
+            promises_by_slot: true,
+            violations,
+            ..SlotMonitors::new(nodes)
+        }
     }
 
-    fn check_promise(&mut self, at: SimTime, node: NodeId, slot: u64, ballot: Ballot, accepts: bool) {
+    fn check_promise(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        slot: u64,
+        ballot: Ballot,
+        accepts: bool,
+    ) {
         let slot = if self.promises_by_slot { slot } else { 0 };
-        let before = self.promises.get(&(node, slot)).copied().unwrap_or_default();
+        let before = self
+            .promises
+            .get(&(node, slot))
+            .copied()
+            .unwrap_or_default();
         if ballot < before {
-            let (kind, does) =
-                if accepts { ("lower-acceptance", "accepts in") } else { ("lower-promise", "promises") };
-            let detail = format!("{node} {does} ballot {ballot:?} after it promised ballot {before:?}");
+            let (kind, does) = if accepts {
+                ("lower-acceptance", "accepts in")
+            } else {
+                ("lower-promise", "promises")
+            };
+            let detail =
+                format!("{node} {does} ballot {ballot:?} after it promised ballot {before:?}");
             let promise = self.earlier.find_first(|acceptor, event| match *event {
-                SlotEvent::Promised { slot: own, ballot } | SlotEvent::Accepted { slot: own, ballot, .. } => {
+                SlotEvent::Promised { slot: own, ballot }
+                | SlotEvent::Accepted {
+                    slot: own, ballot, ..
+                } => {
                     acceptor == node && ballot == before && (own == slot || !self.promises_by_slot)
                 }
                 _ => false,
             });
-            let evidence = Evidence::new(kind, detail).with_nodes([node]).with_clash(promise);
-            return self.violations.record(at, MONOTONE_ACCEPTORS, Err(evidence));
+            let evidence = Evidence::new(kind, detail)
+                .with_nodes([node])
+                .with_clash(promise);
+            return self
+                .violations
+                .record(at, MONOTONE_ACCEPTORS, Err(evidence));
         }
         self.promises.insert((node, slot), ballot);
     }
 
-    fn on_value_accepted(&mut self, at: SimTime, node: NodeId, slot: u64, (ballot, value): (Ballot, u64)) {
+    fn on_value_accepted(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        slot: u64,
+        (ballot, value): (Ballot, u64),
+    ) {
         let SlotState { votes, chosen, .. } = entry_or_default(&mut self.slots, slot);
         let bit = 1 << (node.0 & 63);
         if let Some(votes) = votes.iter_mut().find(|votes| votes.ballot == ballot) {
             if votes.value == value {
                 return votes.by |= bit;
             }
-            let detail = format!("{node} accepts a second value for slot {slot} in ballot {ballot:?}");
+            let detail =
+                format!("{node} accepts a second value for slot {slot} in ballot {ballot:?}");
             let first = find_acceptance(&self.earlier, slot, ballot);
-            let evidence = Evidence::new("second-value", detail).with_nodes([node]).with_clash(first);
+            let evidence = Evidence::new("second-value", detail)
+                .with_nodes([node])
+                .with_clash(first);
             return self.violations.record(at, ONE_PROPOSAL, Err(evidence));
         }
         let is_conflict = votes.iter().any(|votes| votes.value != value);
-        votes.push(BallotAcceptances { ballot, value, by: bit });
+        votes.push(BallotAcceptances {
+            ballot,
+            value,
+            by: bit,
+        });
         match *chosen {
             Some((chosen, other)) if other != value && ballot > chosen => {
-                let accepts = format!("{node} accepts a value for slot {slot} in ballot {ballot:?}");
-                let detail = format!("{accepts}, but another value was chosen in ballot {chosen:?}");
+                let accepts =
+                    format!("{node} accepts a value for slot {slot} in ballot {ballot:?}");
+                let detail =
+                    format!("{accepts}, but another value was chosen in ballot {chosen:?}");
                 let decision = self.earlier.find_first(|_, event| {
                     matches!(*event, SlotEvent::Chosen { slot: own, ballot, .. } if (own, ballot) == (slot, chosen))
                 });
-                let evidence =
-                    Evidence::new("accepted-after-choice", detail).with_nodes([node]).with_clash(decision);
+                let evidence = Evidence::new("accepted-after-choice", detail)
+                    .with_nodes([node])
+                    .with_clash(decision);
                 self.violations.record(at, CHOSEN_SURVIVES, Err(evidence));
             }
             _ => self.counter.events.conflicts += u64::from(is_conflict),
         }
     }
 
-    fn on_decision(&mut self, at: SimTime, node: NodeId, slot: u64, (ballot, value): (Ballot, u64), by: u64) {
+    fn on_decision(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        slot: u64,
+        (ballot, value): (Ballot, u64),
+        by: u64,
+    ) {
         let SlotState { votes, chosen, .. } = entry_or_default(&mut self.slots, slot);
-        let accepted = votes.iter().find(|votes| (votes.ballot, votes.value) == (ballot, value));
+        let accepted = votes
+            .iter()
+            .find(|votes| (votes.ballot, votes.value) == (ballot, value));
         let missing = by & !accepted.map_or(0, |votes| votes.by);
         if missing != 0 {
             let acceptor = NodeId(missing.trailing_zeros());
             let vote = format!("an acceptance by {acceptor} for slot {slot} in ballot {ballot:?}");
             let detail = format!("{node} counts {vote}, but {acceptor} did not accept that value");
             let accepted = self.earlier.find_last(|other, event| {
-                other == acceptor && matches!(*event, SlotEvent::Accepted { slot: own, .. } if own == slot)
+                other == acceptor
+                    && matches!(*event, SlotEvent::Accepted { slot: own, .. } if own == slot)
             });
             let promised = self.earlier.find_last(|other, event| match *event {
                 SlotEvent::Promised { slot: own, .. } => {
@@ -179,9 +258,15 @@ impl SlotMonitors {
         }
         if chosen.is_none_or(|(known, _)| ballot < known) {
             *chosen = Some((ballot, value));
-            if let Some(later) = votes.iter().find(|votes| votes.ballot > ballot && votes.value != value) {
+            if let Some(later) = votes
+                .iter()
+                .find(|votes| votes.ballot > ballot && votes.value != value)
+            {
                 let chosen = format!("in slot {slot}, a value was chosen in ballot {ballot:?}");
-                let detail = format!("{chosen}, but another value was accepted in ballot {:?}", later.ballot);
+                let detail = format!(
+                    "{chosen}, but another value was accepted in ballot {:?}",
+                    later.ballot
+                );
                 let evidence = Evidence::new("chosen-after-acceptance", detail)
                     .with_nodes([node, NodeId(later.by.trailing_zeros())])
                     .with_clash(find_acceptance(&self.earlier, slot, later.ballot));
@@ -192,25 +277,32 @@ impl SlotMonitors {
     }
 
     fn on_value_learned(&mut self, at: SimTime, node: NodeId, slot: u64, value: u64) {
-        let (known, first) = *entry_or_default(&mut self.slots, slot).learned.get_or_insert((value, node));
+        let (known, first) = *entry_or_default(&mut self.slots, slot)
+            .learned
+            .get_or_insert((value, node));
         if known == value {
             return;
         }
 
         let learned = self.earlier.find_first(|_, event| match *event {
-            SlotEvent::Chosen { slot: own, value, .. }
+            SlotEvent::Chosen {
+                slot: own, value, ..
+            }
             | SlotEvent::Learned { slot: own, value }
-            | SlotEvent::Applied { slot: own, value, .. } => (own, value) == (slot, known),
+            | SlotEvent::Applied {
+                slot: own, value, ..
+            } => (own, value) == (slot, known),
             _ => false,
         });
         let detail = format!("slot {slot}: {node} and {first} learned different values");
-        let evidence =
-            Evidence::new("different-values", detail).with_nodes([first, node]).with_clash(learned);
+        let evidence = Evidence::new("different-values", detail)
+            .with_nodes([first, node])
+            .with_clash(learned);
         self.violations.record(at, ONE_VALUE, Err(evidence));
     }
 
-    /// The invariants treat slot numbers as log indices. The term of each [`LogEvent`] is 0, because nodes
-    /// can learn the same value in different ballots.
+    /// The invariants treat slot numbers as log indices. The term of each [`LogEvent`] is 0,
+    /// because nodes can learn the same value in different ballots.
     fn check_state_machine(&mut self, at: SimTime, node: NodeId, event: LogEvent) {
         self.earlier_as_log.record(node, &event);
 
@@ -223,12 +315,18 @@ impl SlotMonitors {
             updated: Ok(()),
             earlier: &self.earlier_as_log,
         };
-        self.violations.record(at, StateMachineSafety::CHECK, self.safety.check(&step));
-        self.violations.record(at, ReplicaEquality::CHECK, self.equality.check(&step));
+        self.violations
+            .record(at, StateMachineSafety::CHECK, self.safety.check(&step));
+        self.violations
+            .record(at, ReplicaEquality::CHECK, self.equality.check(&step));
     }
 }
 
-fn find_acceptance(earlier: &Observations<SlotEvent>, slot: u64, ballot: Ballot) -> Option<ObservationId> {
+fn find_acceptance(
+    earlier: &Observations<SlotEvent>,
+    slot: u64,
+    ballot: Ballot,
+) -> Option<ObservationId> {
     earlier.find_first(|_, event| {
         matches!(*event, SlotEvent::Accepted { slot: s, ballot: b, .. } if (s, b) == (slot, ballot))
     })
@@ -238,7 +336,9 @@ impl Monitor<SlotEvent> for SlotMonitors {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &SlotEvent) {
         self.earlier.record(node, event);
 
-        let is_first = self.counter.is_first_event_after_boot(node, matches!(event, SlotEvent::Recovered));
+        let is_first = self
+            .counter
+            .is_first_event_after_boot(node, matches!(event, SlotEvent::Recovered));
         match *event {
             SlotEvent::Recovered => self.check_state_machine(at, node, LogEvent::Recovered),
             SlotEvent::Role { role, ballot } => {
@@ -247,24 +347,48 @@ impl Monitor<SlotEvent> for SlotMonitors {
                     self.ballots_led.insert(ballot, ());
                 }
             }
-            SlotEvent::Promised { slot, ballot } => self.check_promise(at, node, slot, ballot, false),
-            SlotEvent::Accepted { slot, ballot, value } => {
+            SlotEvent::Promised { slot, ballot } => {
+                self.check_promise(at, node, slot, ballot, false)
+            }
+            SlotEvent::Accepted {
+                slot,
+                ballot,
+                value,
+            } => {
                 self.check_promise(at, node, slot, ballot, true);
                 self.on_value_accepted(at, node, slot, (ballot, value));
             }
-            SlotEvent::Chosen { slot, ballot, value, by } => {
+            SlotEvent::Chosen {
+                slot,
+                ballot,
+                value,
+                by,
+            } => {
                 self.on_decision(at, node, slot, (ballot, value), by);
             }
             SlotEvent::Learned { slot, value } => self.on_value_learned(at, node, slot, value),
             SlotEvent::Applied { slot, value, state } => {
                 self.on_value_learned(at, node, slot, value);
-                let event = LogEvent::Applied { index: slot, term: 0, digest: value, state };
+                let event = LogEvent::Applied {
+                    index: slot,
+                    term: 0,
+                    digest: value,
+                    state,
+                };
                 self.check_state_machine(at, node, event);
             }
             SlotEvent::Configured { .. } => self.counter.events.member_changes += 1,
             SlotEvent::Restored { slot, state } => {
                 self.counter.events.snapshots_installed += u64::from(!is_first);
-                self.check_state_machine(at, node, LogEvent::Restored { index: slot, term: 0, state });
+                self.check_state_machine(
+                    at,
+                    node,
+                    LogEvent::Restored {
+                        index: slot,
+                        term: 0,
+                        state,
+                    },
+                );
             }
         }
     }
@@ -276,7 +400,9 @@ impl Monitor<SlotEvent> for SlotMonitors {
     fn summarize(&self, event: &SlotEvent) -> ObservationSummary {
         let summary = ObservationSummary::new(event);
         match *event {
-            SlotEvent::Role { role, ballot } => summary.with_role(role, format_args!("ballot {ballot:?}")),
+            SlotEvent::Role { role, ballot } => {
+                summary.with_role(role, format_args!("ballot {ballot:?}"))
+            }
             SlotEvent::Applied { .. } => summary.with_applied_command(),
             _ => summary,
         }
@@ -288,7 +414,11 @@ impl Monitor<SlotEvent> for SlotMonitors {
 
     /// Independent slots have competing proposers instead of a leader.
     fn leader_changes(&self) -> u64 {
-        if self.promises_by_slot { 0 } else { self.leader_terms().saturating_sub(1) }
+        if self.promises_by_slot {
+            0
+        } else {
+            self.leader_terms().saturating_sub(1)
+        }
     }
 
     fn protocol_events(&self) -> ProtocolEvents {
@@ -306,19 +436,36 @@ mod tests {
             monitors.observe(SimTime::from_ns(i as u64), NodeId(*node), event);
         }
         let is_violated = |name: &&'static str| monitors.violation(name).is_some();
-        monitors.names().iter().copied().filter(is_violated).collect()
+        monitors
+            .names()
+            .iter()
+            .copied()
+            .filter(is_violated)
+            .collect()
     }
 
     fn new_promise_event(ballot: u64) -> SlotEvent {
-        SlotEvent::Promised { slot: 0, ballot: Ballot(ballot) }
+        SlotEvent::Promised {
+            slot: 0,
+            ballot: Ballot(ballot),
+        }
     }
 
     fn new_acceptance_event(slot: u64, ballot: u64, value: u64) -> SlotEvent {
-        SlotEvent::Accepted { slot, ballot: Ballot(ballot), value }
+        SlotEvent::Accepted {
+            slot,
+            ballot: Ballot(ballot),
+            value,
+        }
     }
 
     fn new_decision_event(slot: u64, ballot: u64, value: u64, by: u64) -> SlotEvent {
-        SlotEvent::Chosen { slot, ballot: Ballot(ballot), value, by }
+        SlotEvent::Chosen {
+            slot,
+            ballot: Ballot(ballot),
+            value,
+            by,
+        }
     }
 
     #[test]
@@ -329,14 +476,28 @@ mod tests {
             (0, new_acceptance_event(1, 1, 7)),
             (1, new_acceptance_event(1, 1, 7)),
             (0, new_decision_event(1, 1, 7, 0b11)),
-            (0, SlotEvent::Applied { slot: 1, value: 7, state: 1 }),
+            (
+                0,
+                SlotEvent::Applied {
+                    slot: 1,
+                    value: 7,
+                    state: 1,
+                },
+            ),
             (2, new_promise_event(2)),
             (2, new_acceptance_event(1, 2, 7)),
             (2, SlotEvent::Recovered),
             (2, new_promise_event(2)),
             (2, new_acceptance_event(1, 2, 7)),
             (2, SlotEvent::Learned { slot: 1, value: 7 }),
-            (2, SlotEvent::Applied { slot: 1, value: 7, state: 1 }),
+            (
+                2,
+                SlotEvent::Applied {
+                    slot: 1,
+                    value: 7,
+                    state: 1,
+                },
+            ),
         ];
         assert!(find_violations(&events).is_empty());
     }
@@ -344,9 +505,15 @@ mod tests {
     #[test]
     fn acceptor_must_keep_its_promise() {
         let monotone = [MONOTONE_ACCEPTORS.name];
-        assert_eq!(find_violations(&[(0, new_promise_event(5)), (0, new_promise_event(4))]), monotone);
         assert_eq!(
-            find_violations(&[(0, new_promise_event(5)), (0, new_acceptance_event(1, 4, 7))]),
+            find_violations(&[(0, new_promise_event(5)), (0, new_promise_event(4))]),
+            monotone
+        );
+        assert_eq!(
+            find_violations(&[
+                (0, new_promise_event(5)),
+                (0, new_acceptance_event(1, 4, 7))
+            ]),
             monotone
         );
         assert_eq!(
@@ -359,7 +526,11 @@ mod tests {
         );
         let mut monitors = SlotMonitors::new_for_independent_slots(1);
         for (slot, ballot) in [(0, Ballot(5)), (1, Ballot(4))] {
-            monitors.observe(SimTime::ZERO, NodeId(0), &SlotEvent::Promised { slot, ballot });
+            monitors.observe(
+                SimTime::ZERO,
+                NodeId(0),
+                &SlotEvent::Promised { slot, ballot },
+            );
         }
         assert!(!monitors.is_violated());
     }
@@ -368,19 +539,28 @@ mod tests {
     fn independent_slots_have_no_leader() {
         let count_leader_changes = |mut monitors: SlotMonitors| {
             for ballot in [Ballot(1), Ballot(2), Ballot(3)] {
-                let event = SlotEvent::Role { role: Role::Leader, ballot };
+                let event = SlotEvent::Role {
+                    role: Role::Leader,
+                    ballot,
+                };
                 monitors.observe(SimTime::ZERO, NodeId(0), &event);
             }
             monitors.leader_changes()
         };
         assert_eq!(count_leader_changes(SlotMonitors::new(1)), 2);
-        assert_eq!(count_leader_changes(SlotMonitors::new_for_independent_slots(1)), 0);
+        assert_eq!(
+            count_leader_changes(SlotMonitors::new_for_independent_slots(1)),
+            0
+        );
     }
 
     #[test]
     fn ballot_with_two_values_is_a_violation() {
         assert_eq!(
-            find_violations(&[(0, new_acceptance_event(1, 1, 7)), (1, new_acceptance_event(1, 1, 8))]),
+            find_violations(&[
+                (0, new_acceptance_event(1, 1, 7)),
+                (1, new_acceptance_event(1, 1, 8))
+            ]),
             [ONE_PROPOSAL.name]
         );
     }
@@ -388,9 +568,15 @@ mod tests {
     #[test]
     fn slot_with_two_chosen_values_is_a_violation() {
         let learned = |value| SlotEvent::Learned { slot: 1, value };
-        assert_eq!(find_violations(&[(0, learned(7)), (1, learned(8))]), [ONE_VALUE.name]);
-        let events =
-            [(0, new_acceptance_event(1, 3, 7)), (0, new_decision_event(1, 3, 7, 1)), (1, learned(8))];
+        assert_eq!(
+            find_violations(&[(0, learned(7)), (1, learned(8))]),
+            [ONE_VALUE.name]
+        );
+        let events = [
+            (0, new_acceptance_event(1, 3, 7)),
+            (0, new_decision_event(1, 3, 7, 1)),
+            (1, learned(8)),
+        ];
         assert_eq!(find_violations(&events), [ONE_VALUE.name]);
     }
 
@@ -424,15 +610,28 @@ mod tests {
 
     #[test]
     fn skipped_slots_and_different_states_are_violations() {
-        let applied = |slot, state| SlotEvent::Applied { slot, value: 7, state };
-        assert_eq!(find_violations(&[(0, applied(2, 1))]), [StateMachineSafety::CHECK.name]);
-        assert_eq!(find_violations(&[(0, applied(1, 1)), (1, applied(1, 2))]), [ReplicaEquality::CHECK.name]);
+        let applied = |slot, state| SlotEvent::Applied {
+            slot,
+            value: 7,
+            state,
+        };
+        assert_eq!(
+            find_violations(&[(0, applied(2, 1))]),
+            [StateMachineSafety::CHECK.name]
+        );
+        assert_eq!(
+            find_violations(&[(0, applied(1, 1)), (1, applied(1, 2))]),
+            [ReplicaEquality::CHECK.name]
+        );
     }
 
     #[test]
     fn paxos_events_are_counted() {
         let mut monitors = SlotMonitors::new(2);
-        let role = |role, ballot| SlotEvent::Role { role, ballot: Ballot(ballot) };
+        let role = |role, ballot| SlotEvent::Role {
+            role,
+            ballot: Ballot(ballot),
+        };
         for (node, event) in [
             (0, role(Role::Candidate, 1)),
             (0, role(Role::Candidate, 2)),
@@ -447,7 +646,13 @@ mod tests {
         ] {
             monitors.observe(SimTime::ZERO, NodeId(node), &event);
         }
-        assert_eq!(monitors.protocol_events().list_counters().map(|(_, count)| count), [2, 1, 1, 1, 1, 1]);
+        assert_eq!(
+            monitors
+                .protocol_events()
+                .list_counters()
+                .map(|(_, count)| count),
+            [2, 1, 1, 1, 1, 1]
+        );
         assert_eq!(monitors.leader_terms(), 1);
     }
 }

@@ -21,26 +21,34 @@ impl Invariant for StateMachineSafety {
     };
 
     fn new(nodes: u32) -> Self {
-        let (last_applied, has_just_started) = (vec![0; nodes as usize], vec![false; nodes as usize]);
-        StateMachineSafety { applied: Vec::new(), last_applied, has_just_started }
+        let (last_applied, has_just_started) =
+            (vec![0; nodes as usize], vec![false; nodes as usize]);
+        StateMachineSafety {
+            applied: Vec::new(),
+            last_applied,
+            has_just_started,
+        }
     }
 
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         let has_started = matches!(step.event, LogEvent::Recovered);
-        let has_just_started = std::mem::replace(&mut self.has_just_started[node.index()], has_started);
+        let has_just_started =
+            std::mem::replace(&mut self.has_just_started[node.index()], has_started);
         let last_applied = &mut self.last_applied[node.index()];
         match *step.event {
             LogEvent::Recovered => *last_applied = 0,
             LogEvent::Restored { index, .. } => {
                 *last_applied = index;
                 let is_known = index as usize <= self.applied.len();
-                // The node's snapshot can contain entries whose `Applied` events were lost in a crash.
+                // The node's snapshot can contain entries whose `Applied` events were lost in a
+                // crash.
                 if !is_known && has_just_started {
                     self.applied.resize(index as usize, None);
                 } else if !is_known {
                     let snapshot = format!("a snapshot up to index {index}");
-                    let message = format!("{node} installed {snapshot}, but no node has applied this index");
+                    let message =
+                        format!("{node} installed {snapshot}, but no node has applied this index");
                     let furthest = step.earlier.find_first(|_, event| {
                         matches!(*event, LogEvent::Applied { index, .. } if index as usize == self.applied.len())
                     });
@@ -49,13 +57,20 @@ impl Invariant for StateMachineSafety {
                         .with_clash(furthest));
                 }
             }
-            LogEvent::Applied { index, term, digest, .. } => {
+            LogEvent::Applied {
+                index,
+                term,
+                digest,
+                ..
+            } => {
                 let before = std::mem::replace(last_applied, index);
                 if index != before + 1 {
-                    let message = format!("{node} applied index {index} right after index {before}");
+                    let message =
+                        format!("{node} applied index {index} right after index {before}");
                     let previous = step.earlier.find_last(|other, event| {
                         use LogEvent::{Applied, Recovered, Restored};
-                        other == node && matches!(event, Applied { .. } | Restored { .. } | Recovered)
+                        other == node
+                            && matches!(event, Applied { .. } | Restored { .. } | Recovered)
                     });
                     return Err(Evidence::new("out-of-order", message)
                         .with_nodes([node])
@@ -66,12 +81,15 @@ impl Invariant for StateMachineSafety {
                 return ensure((first_term, first_digest) == (term, digest), || {
                     let other = format!("{node} applied a different entry of term {term}");
                     let message = format!(
-                        "at index {index}, {first} applied an entry of term {first_term}, but {other}"
+                        "at index {index}, {first} applied an entry of term {first_term}, but \
+                         {other}"
                     );
                     let applied = step.earlier.find_first(
                         |_, event| matches!(*event, LogEvent::Applied { index: own, .. } if own == index),
                     );
-                    Evidence::new("different-commands", message).with_nodes([first, node]).with_clash(applied)
+                    Evidence::new("different-commands", message)
+                        .with_nodes([first, node])
+                        .with_clash(applied)
                 });
             }
             _ => {}
@@ -96,18 +114,26 @@ impl Invariant for ReplicaEquality {
     fn check(&mut self, step: &ObservedEvent<'_>) -> Result<(), Evidence> {
         let node = step.node;
         match *step.event {
-            LogEvent::Applied { index, state, .. } | LogEvent::Restored { index, state, .. } if index > 0 => {
-                let (first_state, first) = record_first_value(&mut self.states, index, (state, node));
+            LogEvent::Applied { index, state, .. } | LogEvent::Restored { index, state, .. }
+                if index > 0 =>
+            {
+                let (first_state, first) =
+                    record_first_value(&mut self.states, index, (state, node));
                 ensure(first_state == state, || {
-                    let message = format!("after index {index}, the states of {node} and {first} differ");
+                    let message =
+                        format!("after index {index}, the states of {node} and {first} differ");
                     let reported = step.earlier.find_first(|_, event| match *event {
-                        LogEvent::Applied { index: own, state, .. }
-                        | LogEvent::Restored { index: own, state, .. } => {
-                            (own, state) == (index, first_state)
+                        LogEvent::Applied {
+                            index: own, state, ..
                         }
+                        | LogEvent::Restored {
+                            index: own, state, ..
+                        } => (own, state) == (index, first_state),
                         _ => false,
                     });
-                    Evidence::new("states-differ", message).with_nodes([first, node]).with_clash(reported)
+                    Evidence::new("states-differ", message)
+                        .with_nodes([first, node])
+                        .with_clash(reported)
                 })
             }
             _ => Ok(()),
@@ -132,7 +158,8 @@ pub const CONVERGENCE: CheckSpec = CheckSpec {
     doc: "After all faults end, every running replica catches up with the other replicas. In the sharded service, every move ends.",
 };
 
-/// By the end of a run, each replica must have applied all entries that any replica had applied at `since`.
+/// By the end of a run, each replica must have applied all entries that any replica had applied at
+/// `since`.
 ///
 /// ```text
 ///     applied at `since`   applied at the end
@@ -147,7 +174,8 @@ pub(super) struct ReplicaConvergence(Vec<AppliedEntries>);
 
 #[derive(Clone, Default, Debug)]
 struct AppliedEntries {
-    /// The replica did not apply the first `skipped` entries, because a snapshot covers these entries.
+    /// The replica did not apply the first `skipped` entries, because a snapshot covers these
+    /// entries.
     skipped: u64,
     /// `entries` lists when the replica applied each entry, and the state after that entry.
     entries: Vec<(SimTime, u64)>,
@@ -159,30 +187,46 @@ impl ReplicaConvergence {
     }
 
     pub(super) fn on_log_event(&mut self, at: SimTime, node: NodeId, event: &LogEvent) {
-        let Some(replica) = self.0.get_mut(node.index()) else { return };
+        let Some(replica) = self.0.get_mut(node.index()) else {
+            return;
+        };
         if let LogEvent::Recovered | LogEvent::Restored { .. } = event {
             *replica = AppliedEntries::default();
         }
-        if let LogEvent::Restored { index, state, .. } | LogEvent::Applied { index, state, .. } = *event {
+        if let LogEvent::Restored { index, state, .. } | LogEvent::Applied { index, state, .. } =
+            *event
+        {
             replica.record_applied_entry(at, index, state);
         }
     }
 
     pub(super) fn check(&self, since: SimTime, nodes: &[NodeId]) -> Result<(), String> {
-        let replicas = || nodes.iter().filter_map(|node| Some((*node, self.0.get(node.index())?)));
+        let replicas = || {
+            nodes
+                .iter()
+                .filter_map(|node| Some((*node, self.0.get(node.index())?)))
+        };
         let furthest = replicas().max_by_key(|(_, replica)| replica.applied_index_at_time(since));
-        let Some((first, furthest)) = furthest else { return Ok(()) };
+        let Some((first, furthest)) = furthest else {
+            return Ok(());
+        };
         let required = furthest.applied_index_at_time(since);
         for (node, replica) in replicas() {
             let last = replica.last_index();
             if last < required {
                 let expected = format!("{first} had applied {required} at {since}");
-                return Err(format!("{node} has applied only {last} entries, but {expected}"));
+                return Err(format!(
+                    "{node} has applied only {last} entries, but {expected}"
+                ));
             }
             let both = last.min(furthest.last_index());
-            let states = replica.find_state_after_entry(both).zip(furthest.find_state_after_entry(both));
+            let states = replica
+                .find_state_after_entry(both)
+                .zip(furthest.find_state_after_entry(both));
             if states.is_some_and(|(one, other)| one != other) {
-                return Err(format!("after {both} entries, the states of {node} and {first} differ"));
+                return Err(format!(
+                    "after {both} entries, the states of {node} and {first} differ"
+                ));
             }
         }
         Ok(())
@@ -191,9 +235,14 @@ impl ReplicaConvergence {
 
 impl AppliedEntries {
     fn record_applied_entry(&mut self, at: SimTime, index: u64, state: u64) {
-        let Some(before) = index.checked_sub(1) else { return *self = AppliedEntries::default() };
+        let Some(before) = index.checked_sub(1) else {
+            return *self = AppliedEntries::default();
+        };
         if !(self.skipped..=self.last_index()).contains(&before) {
-            *self = AppliedEntries { skipped: before, entries: Vec::new() };
+            *self = AppliedEntries {
+                skipped: before,
+                entries: Vec::new(),
+            };
         }
         self.entries.truncate((before - self.skipped) as usize);
         self.entries.push((at, state));
@@ -209,7 +258,9 @@ impl AppliedEntries {
     }
 
     fn find_state_after_entry(&self, index: u64) -> Option<u64> {
-        self.entries.get(index.checked_sub(self.skipped + 1)? as usize).map(|(_, state)| *state)
+        self.entries
+            .get(index.checked_sub(self.skipped + 1)? as usize)
+            .map(|(_, state)| *state)
     }
 }
 #[cfg(test)]
@@ -224,11 +275,19 @@ mod tests {
         let mut convergence = ReplicaConvergence::new(3);
         for (node, times) in (0..).map(NodeId).zip(times) {
             for (index, time) in (1..).zip(times) {
-                let event = LogEvent::Applied { index, term: 1, digest: index, state: index * 7 };
+                let event = LogEvent::Applied {
+                    index,
+                    term: 1,
+                    digest: index,
+                    state: index * 7,
+                };
                 convergence.on_log_event(time_from_ns(*time), node, &event);
             }
         }
-        convergence.check(time_from_ns(10), &running.iter().copied().map(NodeId).collect::<Vec<_>>())
+        convergence.check(
+            time_from_ns(10),
+            &running.iter().copied().map(NodeId).collect::<Vec<_>>(),
+        )
     }
 
     #[test]
@@ -247,15 +306,27 @@ mod tests {
             Ok(()),
             "n1 is not running"
         );
-        assert_eq!(check_convergence_of_replicas([&[], &[], &[]], &[0, 1, 2, 3]), Ok(()));
+        assert_eq!(
+            check_convergence_of_replicas([&[], &[], &[]], &[0, 1, 2, 3]),
+            Ok(())
+        );
     }
 
     #[test]
     fn convergence_compares_states_after_the_last_common_entry() {
         let mut convergence = ReplicaConvergence::new(2);
-        let applied = |index, state| LogEvent::Applied { index, term: 1, digest: 0, state };
-        for (node, event) in [(0, applied(1, 5)), (0, applied(2, 6)), (1, applied(1, 5)), (1, applied(2, 9))]
-        {
+        let applied = |index, state| LogEvent::Applied {
+            index,
+            term: 1,
+            digest: 0,
+            state,
+        };
+        for (node, event) in [
+            (0, applied(1, 5)),
+            (0, applied(2, 6)),
+            (1, applied(1, 5)),
+            (1, applied(2, 9)),
+        ] {
             convergence.on_log_event(time_from_ns(1), NodeId(node), &event);
         }
         let both = [NodeId(0), NodeId(1)];
@@ -268,12 +339,24 @@ mod tests {
         convergence.on_log_event(
             time_from_ns(2),
             NodeId(1),
-            &LogEvent::Restored { index: 1, term: 1, state: 5 },
+            &LogEvent::Restored {
+                index: 1,
+                term: 1,
+                state: 5,
+            },
         );
-        assert!(convergence.check(time_from_ns(10), &both).unwrap_err().starts_with("n1 has applied only 1"));
+        assert!(
+            convergence
+                .check(time_from_ns(10), &both)
+                .unwrap_err()
+                .starts_with("n1 has applied only 1")
+        );
         convergence.on_log_event(time_from_ns(3), NodeId(1), &applied(2, 6));
         assert_eq!(convergence.check(time_from_ns(10), &both), Ok(()));
         convergence.on_log_event(time_from_ns(4), NodeId(1), &LogEvent::Recovered);
-        assert!(convergence.check(time_from_ns(10), &both).is_err(), "n1 has lost all entries");
+        assert!(
+            convergence.check(time_from_ns(10), &both).is_err(),
+            "n1 has lost all entries"
+        );
     }
 }

@@ -26,7 +26,11 @@ pub enum LinkEffect {
 
 impl LinkEffect {
     pub(crate) fn max_added_latency(self) -> SimDuration {
-        if let LinkEffect::Slow(by) | LinkEffect::Reorder(_, by) = self { by } else { SimDuration::ZERO }
+        if let LinkEffect::Slow(by) | LinkEffect::Reorder(_, by) = self {
+            by
+        } else {
+            SimDuration::ZERO
+        }
     }
 }
 
@@ -69,7 +73,9 @@ pub(crate) struct LinkFault {
 
 /// An empty list selects all nodes. Link faults affect only links between nodes.
 pub(super) fn is_link_selected(from: &[NodeId], to: &[NodeId], link: LinkId) -> bool {
-    let (Some(sender), Some(receiver)) = (link.from.as_node(), link.to.as_node()) else { return false };
+    let (Some(sender), Some(receiver)) = (link.from.as_node(), link.to.as_node()) else {
+        return false;
+    };
     let contains = |nodes: &[NodeId], node| nodes.is_empty() || nodes.contains(&node);
     contains(from, sender) && contains(to, receiver)
 }
@@ -86,25 +92,42 @@ impl LinkFaults {
         let id = LinkFaultId(self.next_id);
         self.next_id += 1;
         self.active.retain(|other| other.fault != fault);
-        self.active.push(LinkFault { id, fault, from, to, effect });
+        self.active.push(LinkFault {
+            id,
+            fault,
+            from,
+            to,
+            effect,
+        });
         // Duplication comes first, because the other faults must affect both copies of a message.
-        self.active.sort_by_key(|active| !matches!(active.effect, LinkEffect::Duplicate(_)));
+        self.active
+            .sort_by_key(|active| !matches!(active.effect, LinkEffect::Duplicate(_)));
         self.update_affected_senders();
         id
     }
 
     /// Returns `None` if the fault has already ended.
     pub(crate) fn end_fault(&mut self, id: LinkFaultId) -> Option<LinkFault> {
-        let ended = self.active.extract_if(.., |active| active.id == id).next()?;
+        let ended = self
+            .active
+            .extract_if(.., |active| active.id == id)
+            .next()?;
         self.update_affected_senders();
         Some(ended)
     }
 
     fn update_affected_senders(&mut self) {
-        self.has_stalled_link = self.active.iter().any(|active| active.effect == LinkEffect::Clog);
+        self.has_stalled_link = self
+            .active
+            .iter()
+            .any(|active| active.effect == LinkEffect::Clog);
         self.affects_all_senders = self.active.iter().any(|active| active.from.is_empty());
         let senders = self.active.iter().flat_map(|active| &active.from);
-        let count = senders.clone().map(|node| node.index() + 1).max().unwrap_or(0);
+        let count = senders
+            .clone()
+            .map(|node| node.index() + 1)
+            .max()
+            .unwrap_or(0);
         self.affected_senders = vec![false; count];
         senders.for_each(|node| self.affected_senders[node.index()] = true);
     }
@@ -114,23 +137,33 @@ impl LinkFaults {
     }
 
     pub(crate) fn is_clog_fault(&self, id: LinkFaultId) -> bool {
-        self.active.iter().any(|active| active.id == id && active.effect == LinkEffect::Clog)
+        self.active
+            .iter()
+            .any(|active| active.id == id && active.effect == LinkEffect::Clog)
     }
 
     pub(crate) fn is_link_stalled(&self, link: LinkId) -> bool {
         self.has_stalled_link
-            && self.find_faults_on_link(link).any(|active| active.effect == LinkEffect::Clog)
+            && self
+                .find_faults_on_link(link)
+                .any(|active| active.effect == LinkEffect::Clog)
     }
 
     fn find_faults_on_link(&self, link: LinkId) -> impl Iterator<Item = &LinkFault> {
-        self.active.iter().filter(move |active| is_link_selected(&active.from, &active.to, link))
+        self.active
+            .iter()
+            .filter(move |active| is_link_selected(&active.from, &active.to, link))
     }
 
     /// Returns true if any outgoing link of the sender has a fault.
     #[inline(always)]
     pub(super) fn may_affect_link(&self, link: LinkId) -> bool {
         let sender = link.from.as_packed_integer() as usize;
-        self.affects_all_senders || self.affected_senders.get(sender).is_some_and(|is_affected| *is_affected)
+        self.affects_all_senders
+            || self
+                .affected_senders
+                .get(sender)
+                .is_some_and(|is_affected| *is_affected)
     }
 
     /// Returns the lowest bandwidth limit that faults set on `link`, in bytes per second.
@@ -157,30 +190,45 @@ impl LinkFaults {
             let mut own = draws.skip_draws(draws::first_draw_index_of_fault(*fault));
             match *effect {
                 LinkEffect::Slow(by) => {
-                    delivery.message_arrivals_mut().for_each(|copy| copy.at += by);
+                    delivery
+                        .message_arrivals_mut()
+                        .for_each(|copy| copy.at += by);
                     delivery.is_slowed = true;
                 }
-                LinkEffect::Lose(chance) if own.chance(chance) => delivery.loss = Some(Loss::Degraded),
-                LinkEffect::Duplicate(chance) if own.chance(chance) && delivery.second.is_none() => {
-                    delivery.second = Some(Arrival { at: arrival(&mut own), corrupted: None });
+                LinkEffect::Lose(chance) if own.chance(chance) => {
+                    delivery.loss = Some(Loss::Degraded)
+                }
+                LinkEffect::Duplicate(chance)
+                    if own.chance(chance) && delivery.second.is_none() =>
+                {
+                    delivery.second = Some(Arrival {
+                        at: arrival(&mut own),
+                        corrupted: None,
+                    });
                     delivery.is_degraded = true;
                 }
                 LinkEffect::Corrupt(chance) => {
                     for copy in delivery.message_arrivals_mut() {
                         let (is_hit, word) = (own.chance(chance), own.next_u64());
-                        copy.corrupted = copy.corrupted.or(is_hit.then_some((word, Loss::Degraded)));
+                        copy.corrupted =
+                            copy.corrupted.or(is_hit.then_some((word, Loss::Degraded)));
                     }
                 }
                 LinkEffect::Reorder(chance, by) => {
                     let mut is_delayed = false;
-                    for copy in delivery.message_arrivals_mut().filter(|_| own.chance(chance)) {
+                    for copy in delivery
+                        .message_arrivals_mut()
+                        .filter(|_| own.chance(chance))
+                    {
                         copy.at += by;
                         is_delayed = true;
                     }
                     delivery.is_degraded |= is_delayed;
                 }
-                LinkEffect::Clog | LinkEffect::Narrow(_) | LinkEffect::Lose(_) | LinkEffect::Duplicate(_) => {
-                }
+                LinkEffect::Clog
+                | LinkEffect::Narrow(_)
+                | LinkEffect::Lose(_)
+                | LinkEffect::Duplicate(_) => {}
             }
         }
     }

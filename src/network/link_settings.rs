@@ -23,7 +23,10 @@ pub const LINK_SECTION: Section = Section {
     keys: LinkOverride::KEYS,
 };
 
-const TIME: KeyKind = KeyKind::Duration { min: SimDuration::from_ns(1), max: SimDuration::from_secs(86_400) };
+const TIME: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ns(1),
+    max: SimDuration::from_secs(86_400),
+};
 const BANDWIDTH: KeyKind = KeyKind::count(1..=1_000_000_000_000, "bytes per second");
 const BUFFER: KeyKind = KeyKind::count(0..=u64::MAX, "bytes");
 
@@ -33,14 +36,14 @@ settings! {
     pub struct NetworkConfig {
         /// The behaviour of all links without an override.
         pub links: LinkConfig => LinkConfig::from_settings(settings), LinkConfig::KEYS;
-        /// If true, each link delivers messages in the order in which they were sent, as a TCP connection
-        /// does.
+        /// If true, each link delivers messages in the order in which they were sent, as a TCP
+        /// connection does.
         pub fifo: bool = false;
-        /// Settings that apply only to selected links. If several overrides change the same setting of a
-        /// link, the last override applies.
+        /// Settings that apply only to selected links. If several overrides change the same setting
+        /// of a link, the last override applies.
         pub overrides: Vec<LinkOverride> => overrides.iter().map(LinkOverride::from_settings).collect();
-        /// The places of nodes and clients. The latency between two places replaces the latency of `links`.
-        /// All runs of a scenario share the topology.
+        /// The places of nodes and clients. The latency between two places replaces the latency of
+        /// `links`. All runs of a scenario share the topology.
         pub topology: Option<Arc<Topology>> => None;
     }
 
@@ -59,21 +62,22 @@ settings! {
         pub loss: Probability = 0.0;
         /// Probability that a message arrives twice. Each copy of the message has its own latency.
         pub duplicate: Probability = 0.0;
-        /// Probability that a message is corrupted in transit. The receiver detects the corruption by
-        /// checksum and drops the message.
+        /// Probability that a message is corrupted in transit. The receiver detects the corruption
+        /// by checksum and drops the message.
         pub corrupt: Probability = 0.0;
-        /// Probability that a message is delayed by `reorder_by`, so that later messages can overtake it. On
-        /// `fifo` links, later messages wait for the delayed message.
+        /// Probability that a message is delayed by `reorder_by`, so that later messages can
+        /// overtake it. On `fifo` links, later messages wait for the delayed message.
         pub reorder: Probability = 0.0;
         /// Added latency of a reordered message.
         pub reorder_by: SimDuration = "5ms", TIME;
         /// Bursts of message loss.
         pub bursts: LossBursts => LossBursts::from_settings(settings), LossBursts::KEYS;
-        /// Bandwidth of each link. A link transmits one message at a time, and the latency is added to the
-        /// transmission time. By default, the bandwidth is unlimited.
+        /// Bandwidth of each link. A link transmits one message at a time, and the latency is added
+        /// to the transmission time. By default, the bandwidth is unlimited.
         pub bandwidth: Option<u64> = None, BANDWIDTH;
-        /// Size of the send buffer of each link. A message that does not fit into the buffer is lost. By
-        /// default, the size is unlimited. The key `buffer` is valid only together with `bandwidth`.
+        /// Size of the send buffer of each link. A message that does not fit into the buffer is
+        /// lost. By default, the size is unlimited. The key `buffer` is valid only together with
+        /// `bandwidth`.
         pub buffer: Option<u64> = None, BUFFER;
     }
     fn from_settings(settings: &Settings) -> Self;
@@ -135,31 +139,69 @@ impl NetworkConfig {
 
     /// Returns true if a link corrupts messages or loses messages in bursts.
     pub fn has_corruption_or_loss_bursts(&self) -> bool {
-        let LinkConfig { corrupt, bursts, .. } = &self.links;
-        let own = self.overrides.iter().flat_map(|link| [link.corrupt, link.burst_loss]).flatten();
-        own.chain([*corrupt, bursts.loss]).any(|chance| !chance.is_zero())
+        let LinkConfig {
+            corrupt, bursts, ..
+        } = &self.links;
+        let own = self
+            .overrides
+            .iter()
+            .flat_map(|link| [link.corrupt, link.burst_loss])
+            .flatten();
+        own.chain([*corrupt, bursts.loss])
+            .any(|chance| !chance.is_zero())
     }
 
     /// Returns the highest probability of random loss among all links. Bursts do not count.
     pub fn max_loss_probability(&self) -> Probability {
-        self.overrides.iter().filter_map(|link| link.loss).fold(self.links.loss, Probability::max)
+        self.overrides
+            .iter()
+            .filter_map(|link| link.loss)
+            .fold(self.links.loss, Probability::max)
     }
 
     /// Like [`NetworkConfig::max_loss_probability`], but without links that lose every message.
     pub fn max_partial_loss(&self) -> Probability {
-        let all = self.overrides.iter().filter_map(|link| link.loss).chain([self.links.loss]);
-        all.filter(|loss| *loss != Probability::ALWAYS).fold(Probability::NEVER, Probability::max)
+        let all = self
+            .overrides
+            .iter()
+            .filter_map(|link| link.loss)
+            .chain([self.links.loss]);
+        all.filter(|loss| *loss != Probability::ALWAYS)
+            .fold(Probability::NEVER, Probability::max)
     }
 
     /// Estimates a high percentile of the latency of 4 KiB messages on the slowest link.
     pub fn tail_latency(&self) -> SimDuration {
-        let LinkConfig { latency, reorder, reorder_by, bandwidth, .. } = &self.links;
-        let own = self.topology.as_deref().map_or(latency.percentile_99_9(), Topology::tail_latency);
-        let latencies = self.overrides.iter().flat_map(|link| &link.latency).map(Latency::percentile_99_9);
+        let LinkConfig {
+            latency,
+            reorder,
+            reorder_by,
+            bandwidth,
+            ..
+        } = &self.links;
+        let own = self
+            .topology
+            .as_deref()
+            .map_or(latency.percentile_99_9(), Topology::tail_latency);
+        let latencies = self
+            .overrides
+            .iter()
+            .flat_map(|link| &link.latency)
+            .map(Latency::percentile_99_9);
         let travel = latencies.fold(own, SimDuration::max);
-        let narrowest = self.overrides.iter().filter_map(|link| link.bandwidth).chain(*bandwidth).min();
-        let transmission = narrowest.map_or(0, |bytes_per_s| 4_096 * 1_000_000_000 / bytes_per_s.max(1));
-        let late = if reorder.is_zero() { SimDuration::ZERO } else { *reorder_by };
+        let narrowest = self
+            .overrides
+            .iter()
+            .filter_map(|link| link.bandwidth)
+            .chain(*bandwidth)
+            .min();
+        let transmission =
+            narrowest.map_or(0, |bytes_per_s| 4_096 * 1_000_000_000 / bytes_per_s.max(1));
+        let late = if reorder.is_zero() {
+            SimDuration::ZERO
+        } else {
+            *reorder_by
+        };
         travel + late + SimDuration::from_ns(transmission)
     }
 }

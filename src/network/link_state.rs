@@ -1,17 +1,22 @@
 //! Simulates bursts of message loss and the bandwidth of links.
 
 use crate::base::keys::{KeyKind, settings};
-use crate::base::{Address, Draw, HashTable, LinkId, Probability, RandomSource, SimDuration, SimTime};
+use crate::base::{
+    Address, Draw, HashTable, LinkId, Probability, RandomSource, SimDuration, SimTime,
+};
 
 /// Bursts below the minimum duration would lose few messages, but slow down the simulation.
-pub(super) const BURST_TIME: KeyKind =
-    KeyKind::Duration { min: SimDuration::from_us(100), max: SimDuration::from_secs(86_400) };
+pub(super) const BURST_TIME: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_us(100),
+    max: SimDuration::from_secs(86_400),
+};
 
 settings! {
     /// Bursts of message loss.
     #[derive(Clone, Copy, PartialEq, Debug)]
     pub struct LossBursts {
-        /// Probability that a message is lost during a burst of message loss. Each link has its own bursts.
+        /// Probability that a message is lost during a burst of message loss. Each link has its own
+        /// bursts.
         pub loss as burst_loss: Probability = 0.0;
         /// Mean time from the end of one burst of message loss to the start of the next burst.
         pub every as burst_every: SimDuration = "10s", BURST_TIME;
@@ -27,7 +32,8 @@ settings! {
 ///  |---------------------|#######|-----------------------|################|---
 ///     mean `burst_every`  mean `burst_lasts`
 /// ```
-/// The durations of good periods and bursts have exponential distributions, and do not depend on messages.
+/// The durations of good periods and bursts have exponential distributions, and do not depend on
+/// messages.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct LossBurstState {
     is_burst: bool,
@@ -38,9 +44,15 @@ pub(super) struct LossBurstState {
 }
 
 impl LossBurstState {
-    /// `now` must not decrease between calls. `word(n)` is the n-th random number for the bursts of the link.
+    /// `now` must not decrease between calls. `word(n)` is the n-th random number for the bursts of
+    /// the link.
     #[inline]
-    pub(super) fn is_active(&mut self, bursts: &LossBursts, now: SimTime, word: impl Fn(u32) -> u64) -> bool {
+    pub(super) fn is_active(
+        &mut self,
+        bursts: &LossBursts,
+        now: SimTime,
+        word: impl Fn(u32) -> u64,
+    ) -> bool {
         if now >= self.until {
             self.advance_burst_state(bursts, now, word);
         }
@@ -48,7 +60,12 @@ impl LossBurstState {
     }
 
     #[inline(never)]
-    fn advance_burst_state(&mut self, bursts: &LossBursts, now: SimTime, word: impl Fn(u32) -> u64) {
+    fn advance_burst_state(
+        &mut self,
+        bursts: &LossBursts,
+        now: SimTime,
+        word: impl Fn(u32) -> u64,
+    ) {
         let is_first_call = self.draw_count == 0;
         let mut draws = RandomSource(|| {
             // After 2^32 draws, the counter overflows, and the random numbers repeat.
@@ -88,8 +105,9 @@ pub(super) struct LinkTransmitter {
 const NS_PER_S: u64 = 1_000_000_000;
 
 impl LinkTransmitter {
-    /// Returns the end of the transmission, and true if the message waited for other messages. Returns `None`
-    /// if the buffer is full. `bandwidth` is in bytes per second, and `buffer` is in bytes.
+    /// Returns the end of the transmission, and true if the message waited for other messages.
+    /// Returns `None` if the buffer is full. `bandwidth` is in bytes per second, and `buffer` is in
+    /// bytes.
     #[inline]
     pub(super) fn transmit_message(
         &mut self,
@@ -107,7 +125,10 @@ impl LinkTransmitter {
                 return None;
             }
         } else {
-            *self = LinkTransmitter { free_at: now, remainder: 0 };
+            *self = LinkTransmitter {
+                free_at: now,
+                remainder: 0,
+            };
         }
         // The rounding remainder must not exceed 1 ns, even if the bandwidth has decreased.
         let work = u64::from(size) * NS_PER_S + self.remainder.min(bandwidth);
@@ -119,7 +140,8 @@ impl LinkTransmitter {
 
 const MAX_ARRAY_ENDS: usize = 128;
 
-/// Stores a value for each link, in an array for small clusters, and in a hash table for large clusters.
+/// Stores a value for each link, in an array for small clusters, and in a hash table for large
+/// clusters.
 #[derive(Clone, Default, Debug)]
 pub(super) struct LinkMap<T> {
     nodes: usize,
@@ -132,8 +154,17 @@ pub(super) struct LinkMap<T> {
 
 impl<T: Clone + Default> LinkMap<T> {
     pub(super) fn new(nodes: usize, clients: usize) -> Self {
-        let ends = if nodes + clients <= MAX_ARRAY_ENDS { nodes + clients } else { 0 };
-        LinkMap { nodes, ends, array: vec![T::default(); ends * ends], table: HashTable::new() }
+        let ends = if nodes + clients <= MAX_ARRAY_ENDS {
+            nodes + clients
+        } else {
+            0
+        };
+        LinkMap {
+            nodes,
+            ends,
+            array: vec![T::default(); ends * ends],
+            table: HashTable::new(),
+        }
     }
 
     pub(super) fn reset_all_links(&mut self) {
@@ -147,8 +178,12 @@ impl<T: Clone + Default> LinkMap<T> {
             Some(node) => node.index(),
             None => self.nodes.wrapping_add(address.index()),
         };
-        let index = end(link.from).wrapping_mul(self.ends).wrapping_add(end(link.to));
-        self.array.get_mut(index).unwrap_or_else(|| self.table.get_or_insert_with(link, T::default))
+        let index = end(link.from)
+            .wrapping_mul(self.ends)
+            .wrapping_add(end(link.to));
+        self.array
+            .get_mut(index)
+            .unwrap_or_else(|| self.table.get_or_insert_with(link, T::default))
     }
 }
 
@@ -168,14 +203,19 @@ mod tests {
             .derive_link_rng_seed(LinkId::new(NodeId(0), NodeId(to)));
         let mut state = LossBurstState::default();
         let word = |nth| keys.derive_loss_burst_rng().skip_draws(nth).next_u64();
-        times.map(|ns| state.is_active(&BURSTS, SimTime::from_ns(ns), word)).collect()
+        times
+            .map(|ns| state.is_active(&BURSTS, SimTime::from_ns(ns), word))
+            .collect()
     }
 
     #[test]
     fn loss_bursts_do_not_depend_on_messages() {
         let often = sample_loss_bursts(1, (0..100_000).map(|i| i * 100_000));
         let rarely = sample_loss_bursts(1, (0..1_000).map(|i| i * 10_000_000));
-        assert_eq!(often.iter().step_by(100).copied().collect::<Vec<_>>(), rarely);
+        assert_eq!(
+            often.iter().step_by(100).copied().collect::<Vec<_>>(),
+            rarely
+        );
         assert_ne!(
             rarely,
             sample_loss_bursts(2, (0..1_000).map(|i| i * 10_000_000)),
@@ -183,7 +223,8 @@ mod tests {
         );
     }
 
-    /// The mean of n exponentially distributed durations has a relative standard deviation of 1/sqrt(n).
+    /// The mean of n exponentially distributed durations has a relative standard deviation of
+    /// 1/sqrt(n).
     #[test]
     fn loss_bursts_have_configured_frequency_and_duration() {
         let all = sample_loss_bursts(1, (0..5_000_000).map(|i| i * 2_000_000));
@@ -193,9 +234,17 @@ mod tests {
         let (expected, missed) = (10_000.0, 0.00993);
         let deviation = 3.0 / libm::sqrt(expected) + missed;
         assert!((begun / expected - 1.0).abs() < deviation, "{begun}");
-        assert!((active / 500_000.0 - 1.0).abs() < 3.0 * libm::sqrt(2.0 / expected), "{active}");
-        let first = (0..20_000).filter(|to| sample_loss_bursts(*to, [0].into_iter())[0]).count() as f64;
-        assert!((first - 2_000.0).abs() < 3.0 * libm::sqrt(20_000.0 * 0.1 * 0.9), "{first} at time zero");
+        assert!(
+            (active / 500_000.0 - 1.0).abs() < 3.0 * libm::sqrt(2.0 / expected),
+            "{active}"
+        );
+        let first = (0..20_000)
+            .filter(|to| sample_loss_bursts(*to, [0].into_iter())[0])
+            .count() as f64;
+        assert!(
+            (first - 2_000.0).abs() < 3.0 * libm::sqrt(20_000.0 * 0.1 * 0.9),
+            "{first} at time zero"
+        );
     }
 
     fn time_from_ns(ns: u64) -> SimTime {
@@ -205,7 +254,8 @@ mod tests {
     #[test]
     fn link_transmits_one_message_at_a_time() {
         let mut transmitter = LinkTransmitter::default();
-        let mut send = |now, size| transmitter.transmit_message(time_from_ns(now), size, 1_000_000, None);
+        let mut send =
+            |now, size| transmitter.transmit_message(time_from_ns(now), size, 1_000_000, None);
         assert_eq!(send(0, 1_000), Some((time_from_ns(1_000_000), false)));
         assert_eq!(send(10, 500), Some((time_from_ns(1_500_000), true)));
         assert_eq!(send(2_000_000, 1), Some((time_from_ns(2_001_000), false)));
@@ -216,7 +266,10 @@ mod tests {
         let mut transmitter = LinkTransmitter::default();
         let mut last = SimTime::ZERO;
         for _ in 0..3_000 {
-            last = transmitter.transmit_message(SimTime::ZERO, 16, 3 * NS_PER_S, None).unwrap().0;
+            last = transmitter
+                .transmit_message(SimTime::ZERO, 16, 3 * NS_PER_S, None)
+                .unwrap()
+                .0;
         }
         assert_eq!(last, time_from_ns(16_000));
     }
@@ -224,8 +277,9 @@ mod tests {
     #[test]
     fn full_send_buffer_loses_messages() {
         let mut transmitter = LinkTransmitter::default();
-        let mut send =
-            |now, size| transmitter.transmit_message(time_from_ns(now), size, 1_000_000, Some(1_500));
+        let mut send = |now, size| {
+            transmitter.transmit_message(time_from_ns(now), size, 1_000_000, Some(1_500))
+        };
         assert_eq!(
             send(0, 9_000),
             Some((time_from_ns(9_000_000), false)),
@@ -241,9 +295,16 @@ mod tests {
     fn array_and_table_store_the_same_link_values() {
         let (mut array, mut table) = (LinkMap::new(3, 2), LinkMap::new(3, 1_000));
         for i in 0..500u64 {
-            let (node, other, client) =
-                (NodeId((i % 3) as u32), NodeId((i / 3 % 3) as u32), ClientId((i % 2) as u32));
-            for link in [LinkId::new(node, other), LinkId::new(node, client), LinkId::new(client, node)] {
+            let (node, other, client) = (
+                NodeId((i % 3) as u32),
+                NodeId((i / 3 % 3) as u32),
+                ClientId((i % 2) as u32),
+            );
+            for link in [
+                LinkId::new(node, other),
+                LinkId::new(node, client),
+                LinkId::new(client, node),
+            ] {
                 assert_eq!(array.get_mut(link), table.get_mut(link), "{link:?}");
                 *array.get_mut(link) = i;
                 *table.get_mut(link) = i;

@@ -4,7 +4,8 @@
 //! lost? ─▶ lost in a burst? ─▶ send buffer full? ─▶ latency ─▶ corrupted? reordered? ─▶ link faults
 //! ```
 //!
-//! The fast path simulates only loss, duplication and latency, with the same random numbers as the slow path.
+//! The fast path simulates only loss, duplication and latency, with the same random numbers as the
+//! slow path.
 
 use super::link_faults::{LinkFaults, is_link_selected};
 use super::link_state::{LinkMap, LinkTransmitter, LossBurstState};
@@ -12,17 +13,20 @@ use super::partitions::Partitions;
 use super::{LinkConfig, LinkOverride, NetworkConfig};
 use crate::base::{Draw, LinkId, SimTime, SkipAhead};
 
-/// Indices into the list of random numbers that a message uses. Each network setting has its own indices.
+/// Indices into the list of random numbers that a message uses. Each network setting has its own
+/// indices.
 pub mod draws {
     /// Decides whether the link loses the message.
     pub const LOSS: u32 = 0;
     /// Decides whether the link duplicates the message.
     pub const DUPLICATE: u32 = 1;
-    /// Index of the first random draw for latency. Each copy of the message uses up to two random draws.
+    /// Index of the first random draw for latency. Each copy of the message uses up to two random
+    /// draws.
     pub const DELAYS: u32 = 2;
     /// Decides whether the message is lost in a burst.
     pub const BURST: u32 = 16;
-    /// Index of the first random draw for corruption and reordering. Each copy of a message uses three draws.
+    /// Index of the first random draw for corruption and reordering. Each copy of a message uses
+    /// three draws.
     pub const COPIES: u32 = 17;
 
     /// Each fault has eight random draws of its own.
@@ -100,25 +104,36 @@ pub enum Loss {
 
 impl Delivery {
     pub(crate) fn message_arrivals_mut(&mut self) -> impl Iterator<Item = &mut Arrival> {
-        [Some(&mut self.first), self.second.as_mut()].into_iter().flatten()
+        [Some(&mut self.first), self.second.as_mut()]
+            .into_iter()
+            .flatten()
     }
 }
 
 impl Network {
     pub(crate) fn new(config: NetworkConfig, nodes: usize, clients: usize) -> Self {
-        let has_fifo_links = config.fifo || config.overrides.iter().any(|link| link.fifo == Some(true));
+        let has_fifo_links =
+            config.fifo || config.overrides.iter().any(|link| link.fifo == Some(true));
         let has_link_states = config.links.needs_link_state();
         Network {
             partitions: Partitions::default(),
             link_faults: LinkFaults::default(),
-            latest_arrivals: if has_fifo_links { LinkMap::new(nodes, clients) } else { LinkMap::default() },
-            link_states: if has_link_states { LinkMap::new(nodes, clients) } else { LinkMap::default() },
+            latest_arrivals: if has_fifo_links {
+                LinkMap::new(nodes, clients)
+            } else {
+                LinkMap::default()
+            },
+            link_states: if has_link_states {
+                LinkMap::new(nodes, clients)
+            } else {
+                LinkMap::default()
+            },
             config,
         }
     }
 
-    /// After this call, new messages could overtake pending messages of FIFO links, so the caller must
-    /// deliver the pending messages at once.
+    /// After this call, new messages could overtake pending messages of FIFO links, so the caller
+    /// must deliver the pending messages at once.
     pub(crate) fn clear_random_faults(&mut self) {
         self.config.clear_random_faults();
         self.latest_arrivals.reset_all_links();
@@ -127,26 +142,42 @@ impl Network {
 
     /// Returns true if the fast path can simulate all links.
     pub(crate) fn can_use_fast_path(&self) -> bool {
-        let NetworkConfig { links, overrides, topology, .. } = &self.config;
+        let NetworkConfig {
+            links,
+            overrides,
+            topology,
+            ..
+        } = &self.config;
         let has_faults = !self.partitions.is_empty() || !self.link_faults.is_empty();
-        let is_plain = links.corrupt.is_zero() && links.reorder.is_zero() && !links.needs_link_state();
+        let is_plain =
+            links.corrupt.is_zero() && links.reorder.is_zero() && !links.needs_link_state();
         is_plain && overrides.is_empty() && topology.is_none() && !has_faults
     }
 
-    /// Returns the arrival time, or `None` for a lost or duplicated message, which requires the slow path.
+    /// Returns the arrival time, or `None` for a lost or duplicated message, which requires the
+    /// slow path.
     #[inline(always)]
     pub(crate) fn find_fast_path_arrival_time(
         &mut self,
         sent: SentMessage,
         draws: &mut impl Draw,
     ) -> Option<SimTime> {
-        let LinkConfig { loss, duplicate, latency, .. } = &self.config.links;
+        let LinkConfig {
+            loss,
+            duplicate,
+            latency,
+            ..
+        } = &self.config.links;
         let (is_lost, is_duplicated) = (draws.chance(*loss), draws.chance(*duplicate));
         if is_lost || is_duplicated {
             return None;
         }
         let at = sent.now + latency.sample(draws);
-        Some(if self.config.fifo { self.find_fifo_arrival_time(sent.link, at) } else { at })
+        Some(if self.config.fifo {
+            self.find_fifo_arrival_time(sent.link, at)
+        } else {
+            at
+        })
     }
 
     /// The caller must pass each arrival time to `enforce_fifo_order`.
@@ -158,19 +189,26 @@ impl Network {
     ) -> Delivery {
         let SentMessage { link, now, .. } = sent;
         let own_config = (!self.config.overrides.is_empty()).then(|| self.find_link_config(link));
-        let has_own_latency = self.find_link_overrides(link).any(|matching| matching.latency.is_some());
+        let has_own_latency = self
+            .find_link_overrides(link)
+            .any(|matching| matching.latency.is_some());
         let topology = self.config.topology.as_deref().filter(|_| !has_own_latency);
         let config = own_config.as_ref().unwrap_or(&self.config.links);
         let mut own = draws.skip_draws(draws::LOSS);
         let (is_lost, is_duplicated) = (own.chance(config.loss), own.chance(config.duplicate));
         let limit = self.link_faults.find_bandwidth_limit(link);
-        let is_narrowed = limit.is_some_and(|max| config.bandwidth.is_none_or(|bandwidth| max < bandwidth));
+        let is_narrowed =
+            limit.is_some_and(|max| config.bandwidth.is_none_or(|bandwidth| max < bandwidth));
         let bandwidth = if is_narrowed { limit } else { config.bandwidth };
-        let (mut sent_at, mut is_queued, mut overflows, mut is_lost_in_burst) = (now, false, false, false);
+        let (mut sent_at, mut is_queued, mut overflows, mut is_lost_in_burst) =
+            (now, false, false, false);
         if bandwidth.is_some() || !config.bursts.loss.is_zero() {
             let state = self.link_states.get_mut(link);
             if let Some(bandwidth) = bandwidth {
-                let result = state.transmitter.transmit_message(now, sent.size, bandwidth, config.buffer);
+                let result =
+                    state
+                        .transmitter
+                        .transmit_message(now, sent.size, bandwidth, config.buffer);
                 overflows = result.is_none();
                 (sent_at, is_queued) = result.unwrap_or_default();
             }
@@ -178,17 +216,30 @@ impl Network {
                 && state.burst.is_active(&config.bursts, now, word)
                 && draws.skip_draws(draws::BURST).chance(config.bursts.loss);
         }
-        let losses = [(is_lost, Loss::Chance), (is_lost_in_burst, Loss::Burst), (overflows, Loss::Overflow)];
+        let losses = [
+            (is_lost, Loss::Chance),
+            (is_lost_in_burst, Loss::Burst),
+            (overflows, Loss::Overflow),
+        ];
         if let Some((_, cause)) = losses.into_iter().find(|(happens, _)| *happens) {
-            return Delivery { loss: Some(cause), ..Delivery::default() };
+            return Delivery {
+                loss: Some(cause),
+                ..Delivery::default()
+            };
         }
         let latency = |own: &mut D| {
             let by_place = topology.and_then(|topology| topology.sample_latency(link, own));
             by_place.unwrap_or_else(|| config.latency.sample(own))
         };
         let mut delivery = Delivery {
-            first: Arrival { at: sent_at + latency(&mut own), corrupted: None },
-            second: is_duplicated.then(|| Arrival { at: sent_at + latency(&mut own), corrupted: None }),
+            first: Arrival {
+                at: sent_at + latency(&mut own),
+                corrupted: None,
+            },
+            second: is_duplicated.then(|| Arrival {
+                at: sent_at + latency(&mut own),
+                corrupted: None,
+            }),
             is_duplicated,
             is_queued,
             is_degraded: is_narrowed,
@@ -211,21 +262,36 @@ impl Network {
             delivery.is_reordered = is_reordered;
         }
         if self.link_faults.may_affect_link(link) {
-            self.link_faults.apply_link_faults(link, draws, |own| sent_at + latency(own), &mut delivery);
+            self.link_faults.apply_link_faults(
+                link,
+                draws,
+                |own| sent_at + latency(own),
+                &mut delivery,
+            );
         }
-        debug_assert!(delivery.first.at >= now, "a message arrives after it is sent");
+        debug_assert!(
+            delivery.first.at >= now,
+            "a message arrives after it is sent"
+        );
         delivery
     }
 
     /// On FIFO links, a message never arrives before earlier messages.
     #[inline]
     pub(crate) fn enforce_fifo_order(&mut self, link: LinkId, at: SimTime) -> SimTime {
-        if self.is_fifo_link(link) { self.find_fifo_arrival_time(link, at) } else { at }
+        if self.is_fifo_link(link) {
+            self.find_fifo_arrival_time(link, at)
+        } else {
+            at
+        }
     }
 
     #[inline]
     pub(crate) fn is_fifo_link(&self, link: LinkId) -> bool {
-        let own = self.find_link_overrides(link).filter_map(|matching| matching.fifo).last();
+        let own = self
+            .find_link_overrides(link)
+            .filter_map(|matching| matching.fifo)
+            .last();
         own.unwrap_or(self.config.fifo)
     }
 
@@ -238,13 +304,17 @@ impl Network {
 
     /// Overrides apply only to links between nodes.
     fn find_link_overrides(&self, link: LinkId) -> impl Iterator<Item = &LinkOverride> {
-        self.config.overrides.iter().filter(move |own| is_link_selected(&own.from, &own.to, link))
+        self.config
+            .overrides
+            .iter()
+            .filter(move |own| is_link_selected(&own.from, &own.to, link))
     }
 
     #[cold]
     fn find_link_config(&self, link: LinkId) -> LinkConfig {
         let mut config = self.config.links.clone();
-        self.find_link_overrides(link).for_each(|matching| matching.override_link_config(&mut config));
+        self.find_link_overrides(link)
+            .for_each(|matching| matching.override_link_config(&mut config));
         config
     }
 }
@@ -261,7 +331,10 @@ mod tests {
     fn create_lossy_config(loss: f64, duplicate: f64) -> NetworkConfig {
         NetworkConfig {
             links: LinkConfig {
-                latency: Latency::Uniform { min: duration_from_ms(1), max: duration_from_ms(10) },
+                latency: Latency::Uniform {
+                    min: duration_from_ms(1),
+                    max: duration_from_ms(10),
+                },
                 loss: Probability::new(loss).unwrap(),
                 duplicate: Probability::new(duplicate).unwrap(),
                 ..LinkConfig::default()
@@ -276,7 +349,12 @@ mod tests {
         let keys = NetworkRngSeed::new(Seed(9));
         let deliver = |i| {
             let now = SimTime::from_ns(i * 1_000_000);
-            let sent = SentMessage { link, now, size: 1, nth: 0 };
+            let sent = SentMessage {
+                link,
+                now,
+                size: 1,
+                nth: 0,
+            };
             let mut delivery = network.decide_message_delivery(
                 sent,
                 &keys.derive_link_rng_seed(link).derive_message_rng(now, 0),
@@ -291,10 +369,22 @@ mod tests {
     #[test]
     fn links_lose_and_duplicate_messages_at_the_configured_rate() {
         let all = simulate_deliveries(create_lossy_config(0.1, 0.2), 100_000);
-        let lost = all.iter().filter(|delivery| delivery.loss.is_some()).count() as f64;
-        let twice = all.iter().filter(|delivery| delivery.second.is_some()).count() as f64;
-        assert!((lost - 10_000.0).abs() < 3.0 * (100_000.0f64 * 0.1 * 0.9).sqrt(), "{lost}");
-        assert!((twice - 18_000.0).abs() < 3.0 * (100_000.0f64 * 0.18 * 0.82).sqrt(), "{twice}");
+        let lost = all
+            .iter()
+            .filter(|delivery| delivery.loss.is_some())
+            .count() as f64;
+        let twice = all
+            .iter()
+            .filter(|delivery| delivery.second.is_some())
+            .count() as f64;
+        assert!(
+            (lost - 10_000.0).abs() < 3.0 * (100_000.0f64 * 0.1 * 0.9).sqrt(),
+            "{lost}"
+        );
+        assert!(
+            (twice - 18_000.0).abs() < 3.0 * (100_000.0f64 * 0.18 * 0.82).sqrt(),
+            "{twice}"
+        );
     }
 
     #[test]
@@ -302,10 +392,19 @@ mod tests {
         let overtakes = |config| {
             let deliveries = simulate_deliveries(config, 1_000);
             assert!(deliveries.iter().all(|delivery| delivery.loss.is_none()));
-            deliveries.windows(2).filter(|pair| pair[1].first.at < pair[0].first.at).count()
+            deliveries
+                .windows(2)
+                .filter(|pair| pair[1].first.at < pair[0].first.at)
+                .count()
         };
         assert!(overtakes(create_lossy_config(0.0, 0.0)) > 100);
-        assert_eq!(overtakes(NetworkConfig { fifo: true, ..create_lossy_config(0.0, 0.0) }), 0);
+        assert_eq!(
+            overtakes(NetworkConfig {
+                fifo: true,
+                ..create_lossy_config(0.0, 0.0)
+            }),
+            0
+        );
     }
 
     #[test]
@@ -320,8 +419,17 @@ mod tests {
         config.overrides = vec![slow(0, 50), slow(0, 70), slow(1, 90)];
         for (i, delivery) in simulate_deliveries(config, 10).into_iter().enumerate() {
             let at = SimTime::from_ns(i as u64 * 1_000_000) + duration_from_ms(70);
-            let first = Arrival { at, corrupted: None };
-            assert_eq!(delivery, Delivery { first, ..Delivery::default() });
+            let first = Arrival {
+                at,
+                corrupted: None,
+            };
+            assert_eq!(
+                delivery,
+                Delivery {
+                    first,
+                    ..Delivery::default()
+                }
+            );
         }
     }
 }

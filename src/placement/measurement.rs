@@ -25,7 +25,8 @@ pub struct PlacementMeasurement {
     pub join: MeasuredShare,
     /// The same share when one server leaves.
     pub leave: MeasuredShare,
-    /// The standard deviation of the servers' loads. The load of a server with its fair share of keys is 1.
+    /// The standard deviation of the servers' loads. The load of a server with its fair share of
+    /// keys is 1.
     pub deviation: f64,
     /// The closed form of `deviation`, for one replica and equal weights.
     pub expected_deviation: Option<f64>,
@@ -45,17 +46,32 @@ pub struct MeasuredShare {
 impl PlacementExperiment {
     /// Returns one trial with equal servers in one zone, and one replica of each key.
     pub fn new(settings: PlacementSettings, servers: u32) -> Self {
-        PlacementExperiment { settings, servers, replicas: 1, zones: 1, weights: vec![1], trials: 1 }
+        PlacementExperiment {
+            settings,
+            servers,
+            replicas: 1,
+            zones: 1,
+            weights: vec![1],
+            trials: 1,
+        }
     }
 
     fn create_server(&self, id: u32) -> Server {
-        Server::new(id).in_zone(id % self.zones).with_weight(self.weights[id as usize % self.weights.len()])
+        Server::new(id)
+            .in_zone(id % self.zones)
+            .with_weight(self.weights[id as usize % self.weights.len()])
     }
 }
 
 /// Places every key before and after each change, and counts the differences.
 pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasurement {
-    let PlacementExperiment { settings, servers: count, replicas, trials, .. } = *experiment;
+    let PlacementExperiment {
+        settings,
+        servers: count,
+        replicas,
+        trials,
+        ..
+    } = *experiment;
     let servers: Vec<Server> = (0..count).map(|id| experiment.create_server(id)).collect();
     let joining = experiment.create_server(count);
     let total_weight: f64 = servers.iter().map(|server| f64::from(server.weight)).sum();
@@ -66,18 +82,25 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
         let before = Placement::new(PlacementSettings { salt, ..settings }, servers.clone());
         let mut remaining = servers.clone();
         let leaving = remaining.remove((trial % count) as usize);
-        let after = [[&servers[..], &[joining]].concat(), remaining].map(|list| before.with_servers(list));
+        let after =
+            [[&servers[..], &[joining]].concat(), remaining].map(|list| before.with_servers(list));
         let (keys_by_server, copied) = count_replicas(&before, &after, experiment);
-        let load =
-            |(server, keys): (&Server, u64)| keys as f64 / (stored * f64::from(server.weight) / total_weight);
+        let load = |(server, keys): (&Server, u64)| {
+            keys as f64 / (stored * f64::from(server.weight) / total_weight)
+        };
         let loads: Vec<f64> = servers.iter().zip(keys_by_server).map(load).collect();
-        variance += loads.iter().map(|load| (load - 1.0) * (load - 1.0)).sum::<f64>() / f64::from(count);
+        variance += loads
+            .iter()
+            .map(|load| (load - 1.0) * (load - 1.0))
+            .sum::<f64>()
+            / f64::from(count);
         max_load += loads.iter().copied().fold(0.0, f64::max);
         needed_leave += f64::from(leaving.weight) / total_weight;
         moved = [0, 1].map(|change| moved[change] + copied[change] as f64 / stored);
     }
     let mean = |sum: f64| sum / f64::from(trials);
-    let has_closed_form = replicas == 1 && experiment.weights.iter().all(|one| *one == joining.weight);
+    let has_closed_form =
+        replicas == 1 && experiment.weights.iter().all(|one| *one == joining.weight);
     let expected = has_closed_form.then(|| calculate_closed_forms(settings, count, joining.weight));
     let needed_join = f64::from(joining.weight) / (total_weight + f64::from(joining.weight));
     let share = |change: usize, needed| MeasuredShare {
@@ -94,7 +117,8 @@ pub fn measure_placement(experiment: &PlacementExperiment) -> PlacementMeasureme
     }
 }
 
-/// Returns the number of replicas on each server of `before`, and the number of new replicas in `after`.
+/// Returns the number of replicas on each server of `before`, and the number of new replicas in
+/// `after`.
 fn count_replicas(
     before: &Placement,
     after: &[Placement; 2],
@@ -121,7 +145,9 @@ fn calculate_closed_forms(settings: PlacementSettings, servers: u32, weight: u32
     let of_ring = (n - 1.0) / (n * f64::from(settings.virtual_nodes) * f64::from(weight) + 1.0);
     match settings.method {
         PlacementMethod::Modulo => [n / (n + 1.0), (n - 1.0) / n, libm::sqrt(of_keys)],
-        PlacementMethod::ConsistentHashing => [1.0 / (n + 1.0), 1.0 / n, libm::sqrt(of_keys + of_ring)],
+        PlacementMethod::ConsistentHashing => {
+            [1.0 / (n + 1.0), 1.0 / n, libm::sqrt(of_keys + of_ring)]
+        }
         PlacementMethod::Rendezvous => [1.0 / (n + 1.0), 1.0 / n, libm::sqrt(of_keys)],
         PlacementMethod::Ranges => [1.0 / (n + 1.0), 1.0 / n, 0.0],
     }

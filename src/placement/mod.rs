@@ -1,7 +1,7 @@
 //! Decides which servers store a key.
 //!
-//! A [`Placement`] orders the servers for each key. The first server stores the key. Further replicas go to the
-//! next servers of the order, but prefer other hosts, regions, zones and racks.
+//! A [`Placement`] orders the servers for each key. The first server stores the key. Further
+//! replicas go to the next servers of the order, but prefer other hosts, regions, zones and racks.
 //!
 //! | method | a server joins `n` equal servers | state that every client needs |
 //! |---|---|---|
@@ -10,7 +10,8 @@
 //! | rendezvous hashing (Thaler and Ravishankar, 1998) | `1 / (n + 1)` | the list of servers |
 //! | ranges | `1 / (n + 1)` | a table of ranges |
 //!
-//! [`measure_placement`] measures these shares. The popularity and the size of keys are not modelled.
+//! [`measure_placement`] measures these shares. The popularity and the size of keys are not
+//! modelled.
 //!
 //! ```
 //! use atropos::placement::{Placement, PlacementMethod, PlacementSettings, Server};
@@ -31,7 +32,9 @@ mod server;
 #[cfg(test)]
 mod tests;
 
-pub use measurement::{MeasuredShare, PlacementExperiment, PlacementMeasurement, measure_placement};
+pub use measurement::{
+    MeasuredShare, PlacementExperiment, PlacementMeasurement, measure_placement,
+};
 pub use server::{Server, choose_separate_servers};
 
 use crate::base::keys::choices;
@@ -43,7 +46,8 @@ choices! {
     pub enum PlacementMethod {
         /// The server is the hash of the key, modulo the number of servers.
         Modulo = "modulo",
-        /// Each server has random points on a ring. A key belongs to the first point after its hash.
+        /// Each server has random points on a ring. A key belongs to the first point after its
+        /// hash.
         ConsistentHashing = "consistent-hashing",
         /// Each server gets a random score for each key, and the highest score wins.
         Rendezvous = "rendezvous",
@@ -68,7 +72,12 @@ pub struct PlacementSettings {
 impl PlacementSettings {
     /// Returns settings with 100 virtual nodes.
     pub const fn new(method: PlacementMethod, keys: u64) -> Self {
-        PlacementSettings { method, keys, virtual_nodes: 100, salt: 0 }
+        PlacementSettings {
+            method,
+            keys,
+            virtual_nodes: 100,
+            salt: 0,
+        }
     }
 }
 
@@ -102,14 +111,15 @@ const BLOCKS: u128 = 1 << 16;
 
 impl Placement {
     /// # Panics
-    /// The function panics if there is no server, if an id occurs twice, or if a weight or a setting is 0.
+    /// The function panics if there is no server, if an id occurs twice, or if a weight or a
+    /// setting is 0.
     #[track_caller]
     pub fn new(settings: PlacementSettings, servers: Vec<Server>) -> Self {
         Placement::create(settings, servers, &RangeTable::default())
     }
 
-    /// Returns the placement after servers have joined, left or changed their weights. Ranges move as few keys
-    /// as possible, so they depend on all earlier changes.
+    /// Returns the placement after servers have joined, left or changed their weights. Ranges move
+    /// as few keys as possible, so they depend on all earlier changes.
     #[must_use]
     #[track_caller]
     pub fn with_servers(&self, servers: Vec<Server>) -> Self {
@@ -123,24 +133,43 @@ impl Placement {
     fn create(settings: PlacementSettings, mut servers: Vec<Server>, ranges: &RangeTable) -> Self {
         servers.sort_by_key(|server| server.id);
         assert!(!servers.is_empty(), "a placement needs a server");
-        assert!(servers.is_sorted_by(|one, next| one.id < next.id), "each server needs its own id");
-        assert!(servers.iter().all(|server| server.weight > 0), "each server needs a weight above 0");
-        assert!(settings.keys > 0 && settings.virtual_nodes > 0, "a placement needs keys and virtual nodes");
+        assert!(
+            servers.is_sorted_by(|one, next| one.id < next.id),
+            "each server needs its own id"
+        );
+        assert!(
+            servers.iter().all(|server| server.weight > 0),
+            "each server needs a weight above 0"
+        );
+        assert!(
+            settings.keys > 0 && settings.virtual_nodes > 0,
+            "a placement needs keys and virtual nodes"
+        );
         let lookup = match settings.method {
             PlacementMethod::Modulo => {
                 let add = |sum: &mut u64, server: &Server| {
                     *sum += u64::from(server.weight);
                     Some(*sum)
                 };
-                Lookup::Modulo { weight_sums: servers.iter().scan(0, add).collect() }
+                Lookup::Modulo {
+                    weight_sums: servers.iter().scan(0, add).collect(),
+                }
             }
-            PlacementMethod::ConsistentHashing => Lookup::Ring { points: create_ring(settings, &servers) },
+            PlacementMethod::ConsistentHashing => Lookup::Ring {
+                points: create_ring(settings, &servers),
+            },
             PlacementMethod::Rendezvous => Lookup::Rendezvous {
-                has_equal_weights: servers.iter().all(|server| server.weight == servers[0].weight),
+                has_equal_weights: servers
+                    .iter()
+                    .all(|server| server.weight == servers[0].weight),
             },
             PlacementMethod::Ranges => Lookup::Ranges(ranges.rebalance(settings.keys, &servers)),
         };
-        Placement { settings, servers, lookup }
+        Placement {
+            settings,
+            servers,
+            lookup,
+        }
     }
 
     /// The servers, sorted by id.
@@ -162,9 +191,12 @@ impl Placement {
         choose_separate_servers(self.order_positions(key).map(|at| &self.servers[at]), count)
     }
 
-    /// Returns the ids of all servers in the order of preference for `key`, regardless of their locations.
+    /// Returns the ids of all servers in the order of preference for `key`, regardless of their
+    /// locations.
     pub fn order_servers(&self, key: u64) -> Vec<u32> {
-        self.order_positions(key).map(|at| self.servers[at].id).collect()
+        self.order_positions(key)
+            .map(|at| self.servers[at].id)
+            .collect()
     }
 
     fn find_first_position(&self, key: u64) -> usize {
@@ -176,9 +208,9 @@ impl Placement {
             }
             Lookup::Ring { points } => points[find_next_point(points, hash)].1 as usize,
             // Separate calls let the compiler remove the branch from the loop over the servers.
-            Lookup::Rendezvous { has_equal_weights: true } => {
-                self.find_lowest(|one| rank_server(hash, one, true))
-            }
+            Lookup::Rendezvous {
+                has_equal_weights: true,
+            } => self.find_lowest(|one| rank_server(hash, one, true)),
             Lookup::Rendezvous { .. } => self.find_lowest(|one| rank_server(hash, one, false)),
             Lookup::Ranges(table) => {
                 let id = table.find_server(key);
@@ -188,7 +220,12 @@ impl Placement {
     }
 
     fn find_lowest(&self, rank: impl Fn(&Server) -> u64) -> usize {
-        self.servers.iter().map(rank).enumerate().min_by_key(|(_, rank)| *rank).map_or(0, |(at, _)| at)
+        self.servers
+            .iter()
+            .map(rank)
+            .enumerate()
+            .min_by_key(|(_, rank)| *rank)
+            .map_or(0, |(at, _)| at)
     }
 
     fn order_positions(&self, key: u64) -> impl Iterator<Item = usize> {
@@ -204,12 +241,16 @@ impl Placement {
             }
             Lookup::Rendezvous { has_equal_weights } => {
                 let hash = self.hash_key(key);
-                order.sort_by_cached_key(|at| rank_server(hash, &self.servers[*at], *has_equal_weights));
+                order.sort_by_cached_key(|at| {
+                    rank_server(hash, &self.servers[*at], *has_equal_weights)
+                });
             }
             Lookup::Ranges(_) => {
                 let block = u128::from(key) * BLOCKS / u128::from(self.settings.keys);
                 let (first, hash) = (self.find_first_position(key), self.hash_key(block as u64));
-                order.sort_by_cached_key(|at| (*at != first, rank_server(hash, &self.servers[*at], false)));
+                order.sort_by_cached_key(|at| {
+                    (*at != first, rank_server(hash, &self.servers[*at], false))
+                });
             }
         }
         order.into_iter()
@@ -225,7 +266,8 @@ fn hash_pair(first: u64, second: u64) -> u64 {
     mix_bits(mix_bits(first.wrapping_add(0x9e37_79b9_7f4a_7c15)) ^ second)
 }
 
-/// The points of a server depend only on its id, so they stay in place when other servers join or leave.
+/// The points of a server depend only on its id, so they stay in place when other servers join or
+/// leave.
 fn create_ring(settings: PlacementSettings, servers: &[Server]) -> Vec<(u64, u32)> {
     let mut points = Vec::new();
     for (at, server) in (0..).zip(servers) {
@@ -241,8 +283,9 @@ fn find_next_point(points: &[(u64, u32)], hash: u64) -> usize {
     points.partition_point(|(point, _)| *point < hash) % points.len()
 }
 
-/// The server with the lowest rank wins. The rank `-ln(u) / weight` has an exponential distribution, so a
-/// server wins with the probability `weight / total weight` (Schindelhauer and Schomaker, 2005).
+/// The server with the lowest rank wins. The rank `-ln(u) / weight` has an exponential
+/// distribution, so a server wins with the probability `weight / total weight` (Schindelhauer and
+/// Schomaker, 2005).
 #[inline]
 fn rank_server(key_hash: u64, server: &Server, has_equal_weights: bool) -> u64 {
     let score = mix_bits(key_hash ^ u64::from(server.id).wrapping_mul(0x9e37_79b9_7f4a_7c15)) >> 11;

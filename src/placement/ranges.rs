@@ -15,8 +15,8 @@ impl RangeTable {
         self.0[self.0.partition_point(|(range, _)| range.start <= key) - 1].1
     }
 
-    /// Gives each server its share of the keys. A server loses only the keys above its share, so no placement
-    /// with these shares moves fewer keys.
+    /// Gives each server its share of the keys. A server loses only the keys above its share, so no
+    /// placement with these shares moves fewer keys.
     pub(super) fn rebalance(&self, keys: u64, servers: &[Server]) -> RangeTable {
         let mut missing = self.calculate_shares(keys, servers);
         let (mut kept, mut free) = (Vec::new(), Vec::new());
@@ -24,7 +24,9 @@ impl RangeTable {
             free.push(0..keys);
         }
         for (range, server) in &self.0 {
-            let end = missing.get_mut(server).map_or(range.start, |missing| take_keys(range, missing));
+            let end = missing
+                .get_mut(server)
+                .map_or(range.start, |missing| take_keys(range, missing));
             kept.push((range.start..end, *server));
             free.push(end..range.end);
         }
@@ -50,19 +52,29 @@ impl RangeTable {
         RangeTable(kept)
     }
 
-    /// Shares are rounded down. The remaining keys go to servers that already have more keys than their share.
+    /// Shares are rounded down. The remaining keys go to servers that already have more keys than
+    /// their share.
     fn calculate_shares(&self, keys: u64, servers: &[Server]) -> BTreeMap<u32, u64> {
         let mut stored: BTreeMap<u32, u64> = BTreeMap::new();
-        self.0.iter().for_each(|(range, id)| *stored.entry(*id).or_default() += range.end - range.start);
+        self.0
+            .iter()
+            .for_each(|(range, id)| *stored.entry(*id).or_default() += range.end - range.start);
         let total: u128 = servers.iter().map(|server| u128::from(server.weight)).sum();
         let weigh = |server: &Server| u128::from(keys) * u128::from(server.weight);
-        let mut shares: BTreeMap<u32, u64> =
-            servers.iter().map(|server| (server.id, (weigh(server) / total) as u64)).collect();
-        let mut rounded: Vec<u32> =
-            servers.iter().filter(|server| weigh(server) % total > 0).map(|server| server.id).collect();
+        let mut shares: BTreeMap<u32, u64> = servers
+            .iter()
+            .map(|server| (server.id, (weigh(server) / total) as u64))
+            .collect();
+        let mut rounded: Vec<u32> = servers
+            .iter()
+            .filter(|server| weigh(server) % total > 0)
+            .map(|server| server.id)
+            .collect();
         rounded.sort_by_key(|id| stored.get(id).is_none_or(|stored| *stored <= shares[id]));
         rounded.truncate((keys - shares.values().sum::<u64>()) as usize);
-        rounded.into_iter().for_each(|id| *shares.entry(id).or_default() += 1);
+        rounded
+            .into_iter()
+            .for_each(|id| *shares.entry(id).or_default() += 1);
         shares
     }
 }

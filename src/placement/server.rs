@@ -3,7 +3,8 @@
 use crate::base::NodeId;
 use crate::network::topology::{PlaceLevel, Topology};
 
-/// A server that can store keys. Servers with equal numbers in a field share that host, region, zone or rack.
+/// A server that can store keys. Servers with equal numbers in a field share that host, region,
+/// zone or rack.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Server {
@@ -17,22 +18,44 @@ pub struct Server {
 }
 
 impl Server {
-    /// Returns a server with the weight 1 and its own host. By default, all servers are in the same rack.
+    /// Returns a server with the weight 1 and its own host. By default, all servers are in the same
+    /// rack.
     pub const fn new(id: u32) -> Self {
-        Server { id, weight: 1, host: id, region: 0, zone: 0, rack: 0 }
+        Server {
+            id,
+            weight: 1,
+            host: id,
+            region: 0,
+            zone: 0,
+            rack: 0,
+        }
     }
 
-    /// Returns the server for `node`, with the region, zone and rack that `topology` assigns to the node.
+    /// Returns the server for `node`, with the region, zone and rack that `topology` assigns to the
+    /// node.
     pub fn from_topology(node: NodeId, topology: Option<&Topology>) -> Self {
-        let Some(topology) = topology else { return Server::new(node.0) };
+        let Some(topology) = topology else {
+            return Server::new(node.0);
+        };
         let own = topology.find_place_of_node(node);
         // The number of a zone is the position of the first place in that zone.
         let [region, zone, rack] = PlaceLevel::ALL.map(|level| {
-            let enclose = |place| level.find_enclosing_place(place).unwrap_or_else(|| place.clone());
+            let enclose = |place| {
+                level
+                    .find_enclosing_place(place)
+                    .unwrap_or_else(|| place.clone())
+            };
             let mut places = topology.list_places().iter();
-            places.position(|place| enclose(place) == enclose(own)).unwrap_or(0) as u32
+            places
+                .position(|place| enclose(place) == enclose(own))
+                .unwrap_or(0) as u32
         });
-        Server { region, zone, rack, ..Server::new(node.0) }
+        Server {
+            region,
+            zone,
+            rack,
+            ..Server::new(node.0)
+        }
     }
 
     #[must_use]
@@ -55,25 +78,35 @@ impl Server {
         Server { rack, ..self }
     }
 
-    /// Counts the `others` on the same host, and in the same region, zone and rack. The server with the lowest
-    /// result is the best place for another replica.
+    /// Counts the `others` on the same host, and in the same region, zone and rack. The server with
+    /// the lowest result is the best place for another replica.
     pub fn count_sharing(&self, others: &[&Server]) -> [u32; 4] {
         let mut counts = [0; 4];
         for other in others {
             let region = other.region == self.region;
             let zone = region && other.zone == self.zone;
-            let shares = [other.host == self.host, region, zone, zone && other.rack == self.rack];
-            counts.iter_mut().zip(shares).for_each(|(count, is_shared)| *count += u32::from(is_shared));
+            let shares = [
+                other.host == self.host,
+                region,
+                zone,
+                zone && other.rack == self.rack,
+            ];
+            counts
+                .iter_mut()
+                .zip(shares)
+                .for_each(|(count, is_shared)| *count += u32::from(is_shared));
         }
         counts
     }
 }
 
-/// Returns the ids of `count` servers that are unlikely to fail together. Earlier candidates are preferred.
+/// Returns the ids of `count` servers that are unlikely to fail together. Earlier candidates are
+/// preferred.
 ///
-/// Each server shares as little as possible with the servers before it. Sharing a host is worst, followed by sharing
-/// a region, a zone and a rack. This rule takes precedence over weights: the only server of a zone can get a replica
-/// of every key, as in Cassandra's `NetworkTopologyStrategy`.
+/// Each server shares as little as possible with the servers before it. Sharing a host is worst,
+/// followed by sharing a region, a zone and a rack. This rule takes precedence over weights: the
+/// only server of a zone can get a replica of every key, as in Cassandra's
+/// `NetworkTopologyStrategy`.
 pub fn choose_separate_servers<'a>(
     candidates: impl IntoIterator<Item = &'a Server>,
     count: usize,
@@ -81,7 +114,8 @@ pub fn choose_separate_servers<'a>(
     let mut candidates: Vec<&Server> = candidates.into_iter().collect();
     let mut chosen: Vec<&Server> = Vec::with_capacity(count.min(candidates.len()));
     while chosen.len() < count
-        && let Some(best) = (0..candidates.len()).min_by_key(|at| candidates[*at].count_sharing(&chosen))
+        && let Some(best) =
+            (0..candidates.len()).min_by_key(|at| candidates[*at].count_sharing(&chosen))
     {
         chosen.push(candidates.remove(best));
     }

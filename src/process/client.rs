@@ -11,7 +11,8 @@ use crate::history;
 pub struct RequestId(pub u64);
 
 impl RequestId {
-    /// The lower bits of a request id contain the request number, and the upper bits contain `lane`.
+    /// The lower bits of a request id contain the request number, and the upper bits contain
+    /// `lane`.
     const NUMBER_BITS: u32 = 40;
 
     /// Creates a request id. `lane` distinguishes concurrent requests of a client.
@@ -54,13 +55,19 @@ pub trait Client<P: Process> {
     fn start(&mut self, ctx: &mut ClientContext<P>);
 
     /// Called when a response arrives, even if the request has timed out.
-    fn on_response(&mut self, from: NodeId, id: RequestId, response: P::Response, ctx: &mut ClientContext<P>);
+    fn on_response(
+        &mut self,
+        from: NodeId,
+        id: RequestId,
+        response: P::Response,
+        ctx: &mut ClientContext<P>,
+    );
 
     /// Called when `timer` fires.
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<P>);
 
-    /// Called if the run goes on past its end for the check `liveness`. A client that has stopped should start
-    /// operations again. They are not part of the history.
+    /// Called if the run goes on past its end for the check `liveness`. A client that has stopped
+    /// should start operations again. They are not part of the history.
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
         let _ = ctx;
     }
@@ -77,7 +84,8 @@ pub trait ClientHost<P: Process> {
     fn id(&self) -> ClientId;
     /// Sends `request` to the node `to`.
     fn send(&mut self, to: NodeId, id: RequestId, request: P::Request);
-    /// Sets `timer`, which fires after the duration `after`. If `timer` is already set, its deadline changes.
+    /// Sets `timer`, which fires after the duration `after`. If `timer` is already set, its
+    /// deadline changes.
     fn set_timer(&mut self, timer: ClientTimer, after: SimDuration);
     /// Cancels `timer`.
     fn cancel_timer(&mut self, timer: ClientTimer);
@@ -87,7 +95,8 @@ pub trait ClientHost<P: Process> {
     fn draw_random_workload_number(&mut self) -> u64;
     /// Appends an event to the history.
     fn record(&mut self, event: history::Event);
-    /// Returns true if the client should pause again instead of starting an operation (`clients.calm_share`).
+    /// Returns true if the client should pause again instead of starting an operation
+    /// (`clients.calm_share`).
     fn skips_operation(&mut self) -> bool {
         false
     }
@@ -99,8 +108,8 @@ impl<P: Process> dyn ClientHost<P> + '_ {
         RandomSource(|| self.draw_random_number())
     }
 
-    /// Returns random numbers for the choice of operations. The random choice of operations does not depend
-    /// on the protocol.
+    /// Returns random numbers for the choice of operations. The random choice of operations does
+    /// not depend on the protocol.
     pub fn workload(&mut self) -> impl Draw {
         RandomSource(|| self.draw_random_workload_number())
     }

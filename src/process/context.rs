@@ -7,9 +7,9 @@ use crate::base::{ClientId, Draw, JournalId, NodeId, SimDuration, SimTime, Ticke
 
 /// Gives a process access to the network, the disk, timers and random numbers.
 ///
-/// **The write barrier.** After a call of `persist`, messages, responses and observations wait until the
-/// record is durable. Timers and `send_now` do not wait for writes. A crash discards messages that wait for a
-/// write. See the [example](crate#test-your-own-protocol) of a register.
+/// **The write barrier.** After a call of `persist`, messages, responses and observations wait
+/// until the record is durable. Timers and `send_now` do not wait for writes. A crash discards
+/// messages that wait for a write. See the [example](crate#test-your-own-protocol) of a register.
 pub type Context<'a, P> = dyn ProcessHost<P> + 'a;
 
 /// Declares the methods of [`Context`].
@@ -20,8 +20,8 @@ pub trait ProcessHost<P: Process> {
     fn id(&self) -> NodeId;
     /// Sends `message` to the node `to`.
     fn send_message(&mut self, to: NodeId, message: P::Message, when: SendTiming);
-    /// Sends `message` to each node of `receivers`. The effect is that of a `send_message` call for each
-    /// node, but the engine needs less time while no link has a fault.
+    /// Sends `message` to each node of `receivers`. The effect is that of a `send_message` call for
+    /// each node, but the engine needs less time while no link has a fault.
     fn send_to_each(&mut self, receivers: &[NodeId], message: &P::Message, when: SendTiming) {
         for to in receivers {
             self.send_message(*to, message.clone(), when);
@@ -29,7 +29,8 @@ pub trait ProcessHost<P: Process> {
     }
     /// Sends a response when the records of all earlier `persist` calls are durable.
     fn reply(&mut self, client: ClientId, id: RequestId, response: P::Response);
-    /// Appends `record` to `journal`. If `barrier` is set, later messages wait until the record is durable.
+    /// Appends `record` to `journal`. If `barrier` is set, later messages wait until the record is
+    /// durable.
     fn write_record(&mut self, journal: JournalId, record: P::Record, barrier: bool) -> Ticket;
     /// Replaces all records of `journal` atomically.
     fn compact_journal(&mut self, journal: JournalId, records: Vec<P::Record>) -> Ticket;
@@ -43,8 +44,8 @@ pub trait ProcessHost<P: Process> {
     fn has_monitors(&self) -> bool;
     /// Reports an observation to the monitors.
     fn observe(&mut self, observation: P::Observation);
-    /// Reports that the node has reached a critical moment, at which a scenario can inject faults. `peer` is
-    /// the other node that is involved, such as the candidate that received a vote.
+    /// Reports that the node has reached a critical moment, at which a scenario can inject faults.
+    /// `peer` is the other node that is involved, such as the candidate that received a vote.
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
         let _ = (moment, peer);
     }
@@ -100,7 +101,8 @@ impl<P: Process> dyn ProcessHost<P> + '_ {
         Random(self)
     }
 
-    /// Runs a protocol inside another protocol. `scope` wraps the messages and records of the inner protocol.
+    /// Runs a protocol inside another protocol. `scope` wraps the messages and records of the inner
+    /// protocol.
     pub fn run_process<Q: Process, S: OutputWrapper<P, Q>, T>(
         &mut self,
         scope: &S,

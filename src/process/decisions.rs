@@ -1,11 +1,12 @@
 //! Makes all random choices of a run.
 //!
-//! `override_random_draw` can replace the random number that decides whether a fault occurs. The number 0
-//! triggers the fault, and `u64::MAX` prevents the fault. The other random numbers of the run stay the same.
+//! `override_random_draw` can replace the random number that decides whether a fault occurs. The
+//! number 0 triggers the fault, and `u64::MAX` prevents the fault. The other random numbers of the
+//! run stay the same.
 
 use crate::base::{
-    Draw, HashRng, HashTable, LinkId, NetworkRngSeed, RandomStream, RandomStreamId, Seed, SimTime, SkipAhead,
-    prefetch_memory,
+    Draw, HashRng, HashTable, LinkId, NetworkRngSeed, RandomStream, RandomStreamId, Seed, SimTime,
+    SkipAhead, prefetch_memory,
 };
 
 /// Identifies one random draw in a run.
@@ -13,9 +14,14 @@ use crate::base::{
 #[expect(missing_docs, reason = "the names of the fields say enough")]
 pub enum RandomDrawId {
     /// A random number that influences the delivery of a message. `draw` is an index from
-    /// [`network::draws`](crate::network::draws), such as `LOSS`. `nth` is the number of earlier messages
-    /// with the same sender and send time.
-    Message { link: LinkId, sent: SimTime, nth: u32, draw: u32 },
+    /// [`network::draws`](crate::network::draws), such as `LOSS`. `nth` is the number of earlier
+    /// messages with the same sender and send time.
+    Message {
+        link: LinkId,
+        sent: SimTime,
+        nth: u32,
+        draw: u32,
+    },
     /// A random number that influences the bursts of message loss on a link.
     Weather { link: LinkId, nth: u32 },
     /// A random number from the stream `name`.
@@ -44,13 +50,22 @@ impl RandomDraws {
     pub(crate) fn from_seed(seed: Seed) -> Self {
         let keys = NetworkRngSeed::new(seed);
         let burst_keys = NetworkRngSeed::derive_network_rng_seed(seed, RandomStreamId::Weather);
-        RandomDraws { seed, keys, burst_keys, streams: Default::default(), script: HashTable::new() }
+        RandomDraws {
+            seed,
+            keys,
+            burst_keys,
+            streams: Default::default(),
+            script: HashTable::new(),
+        }
     }
 
     /// All later draws depend on `seed` instead of the earlier seed. Overrides stay in effect.
     pub(crate) fn change_seed(&mut self, seed: Seed) {
         let script = std::mem::take(&mut self.script);
-        *self = RandomDraws { script, ..RandomDraws::from_seed(seed) };
+        *self = RandomDraws {
+            script,
+            ..RandomDraws::from_seed(seed)
+        };
     }
 
     pub(crate) fn override_random_draw(&mut self, name: RandomDrawId, word: u64) {
@@ -59,7 +74,10 @@ impl RandomDraws {
 
     #[inline]
     pub(crate) fn random_stream(&mut self, name: RandomStreamId) -> RandomStreamReader<'_> {
-        RandomStreamReader { decisions: self, name }
+        RandomStreamReader {
+            decisions: self,
+            name,
+        }
     }
 
     #[inline(always)]
@@ -74,21 +92,47 @@ impl RandomDraws {
         !self.script.is_empty()
     }
 
-    pub(crate) fn create_message_rng(&self, link: LinkId, sent: SimTime, nth: u32) -> MessageRandomDraws<'_> {
+    pub(crate) fn create_message_rng(
+        &self,
+        link: LinkId,
+        sent: SimTime,
+        nth: u32,
+    ) -> MessageRandomDraws<'_> {
         let seeded = self.create_seeded_message_rng(link, sent, nth);
-        MessageRandomDraws { seeded, script: &self.script, link, sent, nth, draw: 0 }
+        MessageRandomDraws {
+            seeded,
+            script: &self.script,
+            link,
+            sent,
+            nth,
+            draw: 0,
+        }
     }
 
     /// Returns random draws that depend only on the seed and the message.
     #[inline]
-    pub(crate) fn create_seeded_message_rng(&self, link: LinkId, sent: SimTime, nth: u32) -> HashRng {
-        self.keys.derive_link_rng_seed(link).derive_message_rng(sent, nth)
+    pub(crate) fn create_seeded_message_rng(
+        &self,
+        link: LinkId,
+        sent: SimTime,
+        nth: u32,
+    ) -> HashRng {
+        self.keys
+            .derive_link_rng_seed(link)
+            .derive_message_rng(sent, nth)
     }
 
     pub(crate) fn random_number_for_loss_burst(&self, link: LinkId, nth: u32) -> u64 {
-        let seeded =
-            self.burst_keys.derive_link_rng_seed(link).derive_loss_burst_rng().skip_draws(nth).next_u64();
-        self.script.get(&RandomDrawId::Weather { link, nth }).copied().unwrap_or(seeded)
+        let seeded = self
+            .burst_keys
+            .derive_link_rng_seed(link)
+            .derive_loss_burst_rng()
+            .skip_draws(nth)
+            .next_u64();
+        self.script
+            .get(&RandomDrawId::Weather { link, nth })
+            .copied()
+            .unwrap_or(seeded)
     }
 
     /// Inlining turns `purpose` into a compile-time constant.
@@ -99,15 +143,27 @@ impl RandomDraws {
             return self.create_random_stream_and_draw(name);
         };
         let seeded = stream.next_u64();
-        if self.script.is_empty() { seeded } else { self.random_number_or_override(name, seeded) }
+        if self.script.is_empty() {
+            seeded
+        } else {
+            self.random_number_or_override(name, seeded)
+        }
     }
 
     /// Returns the override of the last random number, or `seeded` if there is no override.
     #[cold]
     fn random_number_or_override(&self, name: RandomStreamId, seeded: u64) -> u64 {
         let (purpose, index) = random_stream_index(name);
-        let drawn = self.streams[purpose][index].as_ref().map_or(1, RandomStream::count_drawn_numbers);
-        self.script.get(&RandomDrawId::Stream { name, nth: drawn - 1 }).copied().unwrap_or(seeded)
+        let drawn = self.streams[purpose][index]
+            .as_ref()
+            .map_or(1, RandomStream::count_drawn_numbers);
+        self.script
+            .get(&RandomDrawId::Stream {
+                name,
+                nth: drawn - 1,
+            })
+            .copied()
+            .unwrap_or(seeded)
     }
 
     #[cold]
@@ -148,7 +204,11 @@ pub(crate) struct MessageRandomDraws<'a> {
 impl SkipAhead for MessageRandomDraws<'_> {
     fn skip_draws(&self, draws: u32) -> Self {
         let (seeded, draw) = (self.seeded.skip_draws(draws), self.draw.wrapping_add(draws));
-        MessageRandomDraws { seeded, draw, ..*self }
+        MessageRandomDraws {
+            seeded,
+            draw,
+            ..*self
+        }
     }
 }
 
@@ -156,9 +216,23 @@ impl Draw for MessageRandomDraws<'_> {
     #[inline]
     fn next_u64(&mut self) -> u64 {
         let seeded = self.seeded.next_u64();
-        let MessageRandomDraws { link, sent, nth, draw, .. } = *self;
+        let MessageRandomDraws {
+            link,
+            sent,
+            nth,
+            draw,
+            ..
+        } = *self;
         self.draw = self.draw.wrapping_add(1);
-        self.script.get(&RandomDrawId::Message { link, sent, nth, draw }).copied().unwrap_or(seeded)
+        self.script
+            .get(&RandomDrawId::Message {
+                link,
+                sent,
+                nth,
+                draw,
+            })
+            .copied()
+            .unwrap_or(seeded)
     }
 }
 
@@ -174,7 +248,12 @@ mod tests {
         let plain = RandomDraws::from_seed(Seed(1));
         let mut scripted = plain.clone();
         scripted.override_random_draw(
-            RandomDrawId::Message { link, sent: SimTime::from_ns(5), nth: 0, draw: 1 },
+            RandomDrawId::Message {
+                link,
+                sent: SimTime::from_ns(5),
+                nth: 0,
+                draw: 1,
+            },
             77,
         );
         scripted.override_random_draw(RandomDrawId::Stream { name, nth: 0 }, 76);

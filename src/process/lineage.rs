@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 /// The writes from which a value, a shard or a whole state machine descends.
 ///
-/// Store a lineage beside the data, and let it travel with the data: in messages, snapshots and disk records.
-/// A rollback, a lost disk or a lost conflict then discards the lineage together with the data. At the end of
-/// a run, [`Simulation::with_surviving_writes`](crate::run::Simulation::with_surviving_writes) collects the
-/// lineages that remain.
+/// Store a lineage beside the data, and let it travel with the data: in messages, snapshots and
+/// disk records. A rollback, a lost disk or a lost conflict then discards the lineage together with
+/// the data. At the end of a run,
+/// [`Simulation::with_surviving_writes`](crate::run::Simulation::with_surviving_writes) collects
+/// the lineages that remain.
 ///
-/// A lineage exists only in the simulator. It adds nothing to a hash, and all lineages are equal, so it cannot
-/// change a run or its digest. A clone takes constant time.
+/// A lineage exists only in the simulator. It adds nothing to a hash, and all lineages are equal,
+/// so it cannot change a run or its digest. A clone takes constant time.
 ///
 /// ```
 /// use atropos::process::Lineage;
@@ -39,7 +40,11 @@ impl Lineage {
     #[inline]
     pub fn add_write(&mut self, key: u32, value: i64) {
         let earlier = std::mem::take(self);
-        self.0 = Some(Arc::new(LatestWrite { key, value, earlier }));
+        self.0 = Some(Arc::new(LatestWrite {
+            key,
+            value,
+            earlier,
+        }));
     }
 
     /// Lists the key and the value of each write, the latest write first.

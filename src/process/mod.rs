@@ -1,12 +1,12 @@
 //! Defines the interface between a protocol and the simulator.
 //!
-//! A protocol implements [`Process`] for its nodes and [`Client`] for its clients. Processes and clients
-//! receive all input through handlers, and produce all output through a context. The simulator controls time,
-//! messages, disks and random numbers.
+//! A protocol implements [`Process`] for its nodes and [`Client`] for its clients. Processes and
+//! clients receive all input through handlers, and produce all output through a context. The
+//! simulator controls time, messages, disks and random numbers.
 //!
-//! Protocols with membership changes implement [`Process::electorates`] and [`Process::quorums`]. Faults with
-//! `max_down = "minority"` use `electorates` to leave a majority of the current members available. The check
-//! `liveness` uses `quorums` to decide whether operations can complete.
+//! Protocols with membership changes implement [`Process::electorates`] and [`Process::quorums`].
+//! Faults with `max_down = "minority"` use `electorates` to leave a majority of the current members
+//! available. The check `liveness` uses `quorums` to decide whether operations can complete.
 
 mod abstract_state;
 mod client;
@@ -79,7 +79,13 @@ pub trait Process: Sized {
     }
 
     /// Called when a request arrives. The process can respond later.
-    fn on_request(&mut self, from: ClientId, id: RequestId, request: Self::Request, ctx: &mut Context<Self>);
+    fn on_request(
+        &mut self,
+        from: ClientId,
+        id: RequestId,
+        request: Self::Request,
+        ctx: &mut Context<Self>,
+    );
 
     /// Called when an admin command arrives.
     fn on_admin(&mut self, command: Self::Admin, ctx: &mut Context<Self>) {
@@ -87,7 +93,12 @@ pub trait Process: Sized {
     }
 
     /// Called when `write` is durable or has failed.
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         let _ = (write, result, ctx);
     }
 
@@ -101,34 +112,35 @@ pub trait Process: Sized {
         true
     }
 
-    /// Returns the sets of voters that this node knows. Operations need a majority of each set of voters.
+    /// Returns the sets of voters that this node knows. Operations need a majority of each set of
+    /// voters.
     fn electorates(&self) -> Vec<Vec<NodeId>> {
         Vec::new()
     }
 
-    /// Returns the quorums that operations need. If the result is `None`, operations need a majority of each
-    /// set of voters in [`electorates`](Process::electorates).
+    /// Returns the quorums that operations need. If the result is `None`, operations need a
+    /// majority of each set of voters in [`electorates`](Process::electorates).
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let _ = available;
         None
     }
 
-    /// Returns the values of the keys `0..keys`. If a node returns `None`, the check `convergence` ignores
-    /// this node.
+    /// Returns the values of the keys `0..keys`. If a node returns `None`, the check `convergence`
+    /// ignores this node.
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         let _ = keys;
         None
     }
 
-    /// Returns false if `key` belongs to a shard of other nodes. The check `convergence` then ignores the value
-    /// that [`replica_values`](Process::replica_values) returns for `key`.
+    /// Returns false if `key` belongs to a shard of other nodes. The check `convergence` then
+    /// ignores the value that [`replica_values`](Process::replica_values) returns for `key`.
     fn stores_key(&self, key: u32) -> bool {
         let _ = key;
         true
     }
 
-    /// Describes the node for `atropos sweep --guided`. `now` is the time on the clock of the node. By default,
-    /// only leadership and its term count.
+    /// Describes the node for `atropos sweep --guided`. `now` is the time on the clock of the node.
+    /// By default, only leadership and its term count.
     fn abstract_state(&self, now: SimTime) -> AbstractState {
         let _ = now;
         AbstractState::new((self.leads().is_some(), self.takes_part()))
@@ -167,16 +179,23 @@ pub struct Boot<R> {
 impl<R> Boot<R> {
     /// Creates a `Boot` with the reason for the start and the surviving `journals`.
     pub fn new(kind: BootKind, incarnation: u64, journals: JournalRecords<R>) -> Self {
-        Boot { kind, incarnation, journals }
+        Boot {
+            kind,
+            incarnation,
+            journals,
+        }
     }
 
     /// Removes and returns the surviving records of `journal`.
     pub fn take(&mut self, journal: JournalId) -> Vec<Result<R, Damaged>> {
         let place = self.journals.iter().position(|(id, _)| *id == journal);
-        place.map(|place| self.journals.swap_remove(place).1).unwrap_or_default()
+        place
+            .map(|place| self.journals.swap_remove(place).1)
+            .unwrap_or_default()
     }
 
-    /// Returns the records of a nested process, and all damaged records, which could belong to any process.
+    /// Returns the records of a nested process, and all damaged records, which could belong to any
+    /// process.
     pub fn select_nested_process_records<Q>(
         &self,
         inner: impl Fn(JournalId) -> Option<JournalId>,
@@ -189,16 +208,21 @@ impl<R> Boot<R> {
             });
             Some((inner(*id)?, claimed.collect()))
         });
-        Boot { kind: self.kind, incarnation: self.incarnation, journals: journals.collect() }
+        Boot {
+            kind: self.kind,
+            incarnation: self.incarnation,
+            journals: journals.collect(),
+        }
     }
 }
 
 /// A message, request, response, record or admin command.
 pub trait Payload: Clone + Debug + Hash {
-    /// Length in bytes, for links with a limited `bandwidth`. The default length is 64 bytes. If messages can
-    /// grow, `size` must return the default or at least the real length. If `size` returns less than that,
-    /// the simulator can miss messages that exceed `limits.message_bytes`. If `size` returns more than the
-    /// real length, the difference simulates a payload, which does not count towards the limit.
+    /// Length in bytes, for links with a limited `bandwidth`. The default length is 64 bytes. If
+    /// messages can grow, `size` must return the default or at least the real length. If `size`
+    /// returns less than that, the simulator can miss messages that exceed `limits.message_bytes`.
+    /// If `size` returns more than the real length, the difference simulates a payload, which does
+    /// not count towards the limit.
     fn size(&self) -> u32 {
         DEFAULT_PAYLOAD_SIZE
     }
@@ -208,7 +232,8 @@ pub trait Payload: Clone + Debug + Hash {
         "message"
     }
 
-    /// Damages the payload with the random bits in `word`. Returns `None` if a checksum detects the damage.
+    /// Damages the payload with the random bits in `word`. Returns `None` if a checksum detects the
+    /// damage.
     fn corrupt(&self, word: u64) -> Option<Self> {
         let _ = word;
         None
@@ -217,7 +242,8 @@ pub trait Payload: Clone + Debug + Hash {
 
 pub(crate) const DEFAULT_PAYLOAD_SIZE: u32 = 64;
 
-/// Returns the number of bytes that a payload passes to a hasher, including the bytes of lists and strings.
+/// Returns the number of bytes that a payload passes to a hasher, including the bytes of lists and
+/// strings.
 #[cold]
 #[inline(never)]
 pub(crate) fn count_hashed_bytes(payload: &impl Payload) -> u64 {

@@ -1,16 +1,17 @@
 //! Combines two protocols in one cluster, such as front ends and a Raft group.
 //!
-//! Each node has one of two roles. The nodes of the first role serve the clients, and send requests to the
-//! nodes of the second role. The second role can itself be a [`TwoRoles`], so a cluster can have more than
-//! two roles.
+//! Each node has one of two roles. The nodes of the first role serve the clients, and send requests
+//! to the nodes of the second role. The second role can itself be a [`TwoRoles`], so a cluster can
+//! have more than two roles.
 //!
-//! Each role numbers its nodes from 0. In the cluster, the nodes of the first role have the lowest ids.
+//! Each role numbers its nodes from 0. In the cluster, the nodes of the first role have the lowest
+//! ids.
 
 use std::convert::Infallible;
 
 use super::{
-    AbstractState, Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OutputWrapper, Payload,
-    Process, Quorum, RequestId, ResponseDestination,
+    AbstractState, Boot, Client, ClientContext, ClientHost, ClientTimer, Context, OutputWrapper,
+    Payload, Process, Quorum, RequestId, ResponseDestination,
 };
 use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, name_nodes_of_role};
 use crate::history::{self, Value};
@@ -26,7 +27,8 @@ pub struct RoleConfig<C> {
     pub config: C,
 }
 
-/// A message, record, timer or request of one of two roles, such as a request to a front end or a Raft node.
+/// A message, record, timer or request of one of two roles, such as a request to a front end or a
+/// Raft node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Either<A, B> {
     /// A message, record, timer or request of the first protocol in [`TwoRoles`].
@@ -35,7 +37,8 @@ pub enum Either<A, B> {
     Second(B),
 }
 
-/// A message that a node of the first role sends or receives. See the [example](TwoRoles) of a front end.
+/// A message that a node of the first role sends or receives. See the [example](TwoRoles) of a
+/// front end.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Call<Request, Response, Message = Infallible> {
     /// A request to a node of the second role.
@@ -98,7 +101,8 @@ impl<Q: Payload, R: Payload, M: Payload> Payload for Call<Q, R, M> {
     }
 }
 
-/// A process for clusters with two roles. `A` runs on the nodes of the first role, and `B` on the other nodes.
+/// A process for clusters with two roles. `A` runs on the nodes of the first role, and `B` on the
+/// other nodes.
 ///
 /// In this example, a front end passes the requests of its only client to a server:
 ///
@@ -181,7 +185,10 @@ impl RoleNodes {
     #[track_caller]
     fn cluster_node_id(&self, role: usize, node: NodeId) -> NodeId {
         let (count, name) = (self.counts[role], self.names[role]);
-        assert!(node.0 < count, "the role has no node {node}: there are {count} {name}");
+        assert!(
+            node.0 < count,
+            "the role has no node {node}: there are {count} {name}"
+        );
         NodeId(node.0 + role as u32 * self.counts[0])
     }
 }
@@ -193,8 +200,8 @@ const CLIENT_IDS_PER_ROLE: u32 = 1 << 20;
 /// The message type of the first role. `B` is the protocol of the second role.
 type FrontEndMessage<B, M> = Call<<B as Process>::Request, <B as Process>::Response, M>;
 
-impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> OutputWrapper<TwoRoles<A, B>, A>
-    for FrontEndScope
+impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload>
+    OutputWrapper<TwoRoles<A, B>, A> for FrontEndScope
 {
     fn wrap_message(&self, inner: A::Message) -> Either<A::Message, B::Message> {
         Either::First(inner)
@@ -208,16 +215,20 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Output
     fn wrap_response(&self, inner: A::Response) -> Either<A::Response, B::Response> {
         Either::First(inner)
     }
-    fn wrap_observation(&self, inner: A::Observation) -> Option<Either<A::Observation, B::Observation>> {
+    fn wrap_observation(
+        &self,
+        inner: A::Observation,
+    ) -> Option<Either<A::Observation, B::Observation>> {
         Some(Either::First(inner))
     }
     fn receiving_node(&self, to: NodeId, message: &A::Message) -> NodeId {
-        self.0.cluster_node_id(usize::from(matches!(message, Call::Request(..))), to)
+        self.0
+            .cluster_node_id(usize::from(matches!(message, Call::Request(..))), to)
     }
 }
 
-impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> OutputWrapper<TwoRoles<A, B>, B>
-    for BackEndScope
+impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload>
+    OutputWrapper<TwoRoles<A, B>, B> for BackEndScope
 {
     fn wrap_message(&self, inner: B::Message) -> Either<A::Message, B::Message> {
         Either::Second(inner)
@@ -231,7 +242,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Output
     fn wrap_response(&self, inner: B::Response) -> Either<A::Response, B::Response> {
         Either::Second(inner)
     }
-    fn wrap_observation(&self, inner: B::Observation) -> Option<Either<A::Observation, B::Observation>> {
+    fn wrap_observation(
+        &self,
+        inner: B::Observation,
+    ) -> Option<Either<A::Observation, B::Observation>> {
         Some(Either::Second(inner))
     }
     fn to_cluster_node_id(&self, inner: NodeId) -> NodeId {
@@ -247,8 +261,15 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Output
         response: B::Response,
     ) -> ResponseDestination<TwoRoles<A, B>> {
         let first_client = TwoRoles::<A, B>::client_id_of_node(NodeId(0)).0;
-        match client.0.checked_sub(first_client).filter(|caller| *caller < self.0.counts[0]).map(NodeId) {
-            Some(caller) => ResponseDestination::Node(caller, Either::First(Call::Response(id, response))),
+        match client
+            .0
+            .checked_sub(first_client)
+            .filter(|caller| *caller < self.0.counts[0])
+            .map(NodeId)
+        {
+            Some(caller) => {
+                ResponseDestination::Node(caller, Either::First(Call::Response(id, response)))
+            }
             None => ResponseDestination::Client(Either::Second(response)),
         }
     }
@@ -287,16 +308,28 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> TwoRol
 /// If the protocol of a role declares neither quorums nor voters, `default` is the only quorum.
 fn quorums_within_role<P: Process>(available: &[(NodeId, &P)], default: Quorum) -> Vec<Quorum> {
     P::quorums(available).unwrap_or_else(|| {
-        let leader = available.iter().filter_map(|(_, process)| Some((process.leads()?, *process)));
-        let leader = leader.max_by_key(|(term, _)| *term).map(|(_, process)| process);
+        let leader = available
+            .iter()
+            .filter_map(|(_, process)| Some((process.leads()?, *process)));
+        let leader = leader
+            .max_by_key(|(term, _)| *term)
+            .map(|(_, process)| process);
         let sets = leader.map_or(Vec::new(), P::electorates);
         let sets = sets.into_iter().filter(|set| !set.is_empty());
-        let majorities: Vec<Quorum> = sets.map(|set| Quorum::majority(default.role, set)).collect();
-        if majorities.is_empty() { vec![default] } else { majorities }
+        let majorities: Vec<Quorum> = sets
+            .map(|set| Quorum::majority(default.role, set))
+            .collect();
+        if majorities.is_empty() {
+            vec![default]
+        } else {
+            majorities
+        }
     })
 }
 
-impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Process for TwoRoles<A, B> {
+impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Process
+    for TwoRoles<A, B>
+{
     type Config = (RoleConfig<A::Config>, RoleConfig<B::Config>);
     type Message = Either<A::Message, B::Message>;
     type Record = Either<A::Record, B::Record>;
@@ -309,36 +342,66 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
     const ROLES: u32 = A::ROLES + B::ROLES;
     const RECOVERS: bool = A::RECOVERS && B::RECOVERS;
 
-    fn start((first, second): &Self::Config, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
-        let nodes = RoleNodes { names: [first.name, second.name], counts: [first.nodes, second.nodes] };
+    fn start(
+        (first, second): &Self::Config,
+        boot: Boot<Self::Record>,
+        ctx: &mut Context<Self>,
+    ) -> Self {
+        let nodes = RoleNodes {
+            names: [first.name, second.name],
+            counts: [first.nodes, second.nodes],
+        };
         let process = if ctx.id().0 < first.nodes {
-            let own_record = |record: &Self::Record| record.map_either(|own| Some(own.clone()), |_| None);
+            let own_record =
+                |record: &Self::Record| record.map_either(|own| Some(own.clone()), |_| None);
             let boot = boot.select_nested_process_records(Some, own_record);
-            Either::First(ctx.run_process(&FrontEndScope(nodes), |ctx| A::start(&first.config, boot, ctx)))
+            Either::First(ctx.run_process(&FrontEndScope(nodes), |ctx| {
+                A::start(&first.config, boot, ctx)
+            }))
         } else {
-            let own_record = |record: &Self::Record| record.map_either(|_| None, |own| Some(own.clone()));
+            let own_record =
+                |record: &Self::Record| record.map_either(|_| None, |own| Some(own.clone()));
             let boot = boot.select_nested_process_records(Some, own_record);
-            Either::Second(ctx.run_process(&BackEndScope(nodes), |ctx| B::start(&second.config, boot, ctx)))
+            Either::Second(ctx.run_process(&BackEndScope(nodes), |ctx| {
+                B::start(&second.config, boot, ctx)
+            }))
         };
         TwoRoles { process, nodes }
     }
 
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
-        let is_for_second_role = matches!(message, Either::First(Call::Request(..)) | Either::Second(_));
-        assert_eq!(is_for_second_role, self.is_back_end(), "{from} sent a message for the other role");
+        let is_for_second_role = matches!(
+            message,
+            Either::First(Call::Request(..)) | Either::Second(_)
+        );
+        assert_eq!(
+            is_for_second_role,
+            self.is_back_end(),
+            "{from} sent a message for the other role"
+        );
         let in_second = |from: NodeId| NodeId(from.0 - self.nodes.counts[0]);
         match message {
             Either::First(Call::Request(id, request)) => {
                 let client = Self::client_id_of_node(from);
-                self.run_back_end_handler(ctx, |process, ctx| process.on_request(client, id, request, ctx));
+                self.run_back_end_handler(ctx, |process, ctx| {
+                    process.on_request(client, id, request, ctx)
+                });
             }
             Either::First(message) => {
-                let from = if let Call::Response(..) = message { in_second(from) } else { from };
-                self.run_front_end_handler(ctx, |process, ctx| process.on_message(from, message, ctx));
+                let from = if let Call::Response(..) = message {
+                    in_second(from)
+                } else {
+                    from
+                };
+                self.run_front_end_handler(ctx, |process, ctx| {
+                    process.on_message(from, message, ctx)
+                });
             }
             Either::Second(message) => {
                 let from = in_second(from);
-                self.run_back_end_handler(ctx, |process, ctx| process.on_message(from, message, ctx));
+                self.run_back_end_handler(ctx, |process, ctx| {
+                    process.on_message(from, message, ctx)
+                });
             }
         }
     }
@@ -355,16 +418,29 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
     }
 
     /// Panics if a client sends a request to a node with the wrong role.
-    fn on_request(&mut self, from: ClientId, id: RequestId, request: Self::Request, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        from: ClientId,
+        id: RequestId,
+        request: Self::Request,
+        ctx: &mut Context<Self>,
+    ) {
         let (node, role) = (ctx.id(), self.nodes.names[usize::from(self.is_back_end())]);
         let is_for_role = matches!(request, Either::Second(_)) == self.is_back_end();
-        assert!(is_for_role, "{from} sent a request of another role to {node}, one of the {role}");
+        assert!(
+            is_for_role,
+            "{from} sent a request of another role to {node}, one of the {role}"
+        );
         match request {
             Either::First(request) => {
-                self.run_front_end_handler(ctx, |process, ctx| process.on_request(from, id, request, ctx));
+                self.run_front_end_handler(ctx, |process, ctx| {
+                    process.on_request(from, id, request, ctx)
+                });
             }
             Either::Second(request) => {
-                self.run_back_end_handler(ctx, |process, ctx| process.on_request(from, id, request, ctx));
+                self.run_back_end_handler(ctx, |process, ctx| {
+                    process.on_request(from, id, request, ctx)
+                });
             }
         }
     }
@@ -381,7 +457,12 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
         }
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         self.run_front_end_handler(ctx, |process, ctx| process.on_durable(write, result, ctx));
         self.run_back_end_handler(ctx, |process, ctx| process.on_durable(write, result, ctx));
     }
@@ -395,7 +476,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
     }
 
     fn abstract_state(&self, now: SimTime) -> AbstractState {
-        self.process.map_either(|first| first.abstract_state(now), |second| second.abstract_state(now))
+        self.process.map_either(
+            |first| first.abstract_state(now),
+            |second| second.abstract_state(now),
+        )
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
@@ -404,14 +488,18 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
             Either::Second(process) => {
                 let in_cluster = |node: NodeId| NodeId(self.nodes.counts[0] + node.0);
                 let sets = process.electorates().into_iter();
-                sets.map(|set| set.into_iter().map(in_cluster).collect()).collect()
+                sets.map(|set| set.into_iter().map(in_cluster).collect())
+                    .collect()
             }
         }
     }
 
     /// By default, operations need one node of the first role and a majority of the second role.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
-        let RoleNodes { names, counts: nodes } = available.first()?.1.nodes;
+        let RoleNodes {
+            names,
+            counts: nodes,
+        } = available.first()?.1.nodes;
         let (mut first, mut second) = (Vec::new(), Vec::new());
         for (node, state) in available {
             match &state.process {
@@ -420,20 +508,36 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
             }
         }
         let all = |role: usize| (0..nodes[role]).map(NodeId).collect();
-        let mut quorums = quorums_within_role(&first, Quorum { role: names[0], members: all(0), needed: 1 });
+        let mut quorums = quorums_within_role(
+            &first,
+            Quorum {
+                role: names[0],
+                members: all(0),
+                needed: 1,
+            },
+        );
         for mut quorum in quorums_within_role(&second, Quorum::majority(names[1], all(1))) {
-            quorum.members.iter_mut().for_each(|node| node.0 += nodes[0]);
+            quorum
+                .members
+                .iter_mut()
+                .for_each(|node| node.0 += nodes[0]);
             quorums.push(quorum);
         }
         Some(quorums)
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
-        self.process.map_either(|first| first.replica_values(keys), |second| second.replica_values(keys))
+        self.process.map_either(
+            |first| first.replica_values(keys),
+            |second| second.replica_values(keys),
+        )
     }
 
     fn stores_key(&self, key: u32) -> bool {
-        self.process.map_either(|first| first.stores_key(key), |second| second.stores_key(key))
+        self.process.map_either(
+            |first| first.stores_key(key),
+            |second| second.stores_key(key),
+        )
     }
 
     fn waits_for(&self) -> Option<String> {
@@ -444,8 +548,12 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
     }
 }
 
-/// `describe` numbers the nodes of a role from 0. The result has the ids of the cluster, which start at `first`.
-pub(crate) fn describe_in_cluster(first: u32, describe: impl FnOnce() -> Option<String>) -> Option<String> {
+/// `describe` numbers the nodes of a role from 0. The result has the ids of the cluster, which
+/// start at `first`.
+pub(crate) fn describe_in_cluster(
+    first: u32,
+    describe: impl FnOnce() -> Option<String>,
+) -> Option<String> {
     name_nodes_of_role(first, describe)
 }
 
@@ -453,8 +561,8 @@ pub(crate) fn describe_in_cluster(first: u32, describe: impl FnOnce() -> Option<
 #[derive(Clone, Debug)]
 pub struct FirstRoleClient<C>(pub C);
 
-impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload, C: Client<A>> Client<TwoRoles<A, B>>
-    for FirstRoleClient<C>
+impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload, C: Client<A>>
+    Client<TwoRoles<A, B>> for FirstRoleClient<C>
 {
     fn start(&mut self, ctx: &mut ClientContext<TwoRoles<A, B>>) {
         self.0.start(&mut ClientContextAdapter(ctx));
@@ -468,7 +576,8 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload, C: Cli
         ctx: &mut ClientContext<TwoRoles<A, B>>,
     ) {
         if let Either::First(response) = response {
-            self.0.on_response(from, id, response, &mut ClientContextAdapter(ctx));
+            self.0
+                .on_response(from, id, response, &mut ClientContextAdapter(ctx));
         }
     }
 

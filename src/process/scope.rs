@@ -1,8 +1,8 @@
 //! Runs a process inside another process, such as a Raft node inside a supervisor.
 //!
-//! [`Context::run_process`](super::Context::run_process) translates node ids, messages, records and timers
-//! between the two processes. Messages of the inner process also wait for disk writes of the outer process,
-//! and vice versa.
+//! [`Context::run_process`](super::Context::run_process) translates node ids, messages, records and
+//! timers between the two processes. Messages of the inner process also wait for disk writes of the
+//! outer process, and vice versa.
 
 use super::{Process, ProcessHost, RequestId, SendTiming};
 use crate::base::keys::Moment;
@@ -17,8 +17,8 @@ pub trait OutputWrapper<P: Process, Q: Process> {
     fn wrap_response(&self, inner: Q::Response) -> P::Response;
     /// `None` discards the observation.
     fn wrap_observation(&self, inner: Q::Observation) -> Option<P::Observation>;
-    /// Converts a journal id of the inner process to a journal id of the outer process. A process that calls
-    /// `compact` needs its own journal, because `compact` replaces all records.
+    /// Converts a journal id of the inner process to a journal id of the outer process. A process
+    /// that calls `compact` needs its own journal, because `compact` replaces all records.
     fn to_outer_journal_id(&self, inner: JournalId) -> JournalId {
         inner
     }
@@ -40,7 +40,12 @@ pub trait OutputWrapper<P: Process, Q: Process> {
         true
     }
     /// Chooses the receiver when the inner process sends a response.
-    fn route_response(&self, to: ClientId, id: RequestId, response: Q::Response) -> ResponseDestination<P> {
+    fn route_response(
+        &self,
+        to: ClientId,
+        id: RequestId,
+        response: Q::Response,
+    ) -> ResponseDestination<P> {
         let _ = (to, id);
         ResponseDestination::Client(self.wrap_response(response))
     }
@@ -62,7 +67,9 @@ pub(super) struct NestedProcessContext<'a, P: Process, S> {
     pub(super) scope: &'a S,
 }
 
-impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q> for NestedProcessContext<'_, P, S> {
+impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q>
+    for NestedProcessContext<'_, P, S>
+{
     fn now(&self) -> SimTime {
         self.outer.now()
     }
@@ -73,7 +80,8 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q> for NestedPr
 
     fn send_message(&mut self, to: NodeId, message: Q::Message, when: SendTiming) {
         let to = self.scope.receiving_node(to, &message);
-        self.outer.send_message(to, self.scope.wrap_message(message), when);
+        self.outer
+            .send_message(to, self.scope.wrap_message(message), when);
     }
 
     fn reply(&mut self, client: ClientId, id: RequestId, response: Q::Response) {
@@ -86,12 +94,17 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q> for NestedPr
 
     fn write_record(&mut self, journal: JournalId, record: Q::Record, barrier: bool) -> Ticket {
         let journal = self.scope.to_outer_journal_id(journal);
-        self.outer.write_record(journal, self.scope.wrap_record(record), barrier)
+        self.outer
+            .write_record(journal, self.scope.wrap_record(record), barrier)
     }
 
     fn compact_journal(&mut self, journal: JournalId, records: Vec<Q::Record>) -> Ticket {
-        let records = records.into_iter().map(|record| self.scope.wrap_record(record)).collect();
-        self.outer.compact_journal(self.scope.to_outer_journal_id(journal), records)
+        let records = records
+            .into_iter()
+            .map(|record| self.scope.wrap_record(record))
+            .collect();
+        self.outer
+            .compact_journal(self.scope.to_outer_journal_id(journal), records)
     }
 
     fn set_timer(&mut self, timer: Q::Timer, after: SimDuration) {
@@ -117,6 +130,7 @@ impl<P: Process, Q: Process, S: OutputWrapper<P, Q>> ProcessHost<Q> for NestedPr
     }
 
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
-        self.outer.report_moment(moment, peer.map(|peer| self.scope.to_cluster_node_id(peer)));
+        self.outer
+            .report_moment(moment, peer.map(|peer| self.scope.to_cluster_node_id(peer)));
     }
 }

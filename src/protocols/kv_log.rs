@@ -24,14 +24,23 @@ impl<Members: Hash, C: Payload> Command<Members, C> {
     }
 
     pub const fn configured_members(&self) -> Option<&Members> {
-        if let Command::Configure(members) = self { Some(members) } else { None }
+        if let Command::Configure(members) = self {
+            Some(members)
+        } else {
+            None
+        }
     }
 
     pub(super) fn count_extra_bytes(&self) -> u32 {
-        if let Command::Kv(command) = self { count_extra_bytes(command) } else { 0 }
+        if let Command::Kv(command) = self {
+            count_extra_bytes(command)
+        } else {
+            0
+        }
     }
 
-    /// A write that the log contains twice takes effect only once (*Paxos Made Moderately Complex*, §2).
+    /// A write that the log contains twice takes effect only once (*Paxos Made Moderately Complex*,
+    /// §2).
     #[inline]
     pub fn apply<M: StateMachine<Command = C>>(
         &self,
@@ -43,12 +52,15 @@ impl<Members: Hash, C: Payload> Command<Members, C> {
             Command::Kv(command) if repeats_commands => machine.apply_without_session(command),
             Command::Kv(command) => machine.apply(command),
             Command::Read { key } => Some(LogResponse::Done(machine.read(*key))),
-            Command::OpenSession => Some(LogResponse::Opened(machine.sessions_mut()?.open_session())),
+            Command::OpenSession => {
+                Some(LogResponse::Opened(machine.sessions_mut()?.open_session()))
+            }
         }
     }
 }
 
-/// Every log entry has room for a [`KvCommand`]. Returns the number of further bytes that `command` needs.
+/// Every log entry has room for a [`KvCommand`]. Returns the number of further bytes that `command`
+/// needs.
 #[inline]
 pub(super) fn count_extra_bytes(command: &impl Payload) -> u32 {
     command.size().saturating_sub(KvCommand::BYTES)
@@ -78,6 +90,10 @@ impl Read {
         machine: &M,
         ctx: &mut Context<P>,
     ) {
-        ctx.reply(self.client, self.id, LogResponse::Done(machine.read(self.key)));
+        ctx.reply(
+            self.client,
+            self.id,
+            LogResponse::Done(machine.read(self.key)),
+        );
     }
 }

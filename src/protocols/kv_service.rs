@@ -1,5 +1,6 @@
-//! Translates client operations into requests to a replicated key-value store. Before its first write,
-//! a client opens a session with a separate request, which is also replicated through the log.
+//! Translates client operations into requests to a replicated key-value store. Before its first
+//! write, a client opens a session with a separate request, which is also replicated through the
+//! log.
 
 use crate::process::Process;
 use crate::replication::{KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, SessionId};
@@ -12,8 +13,15 @@ pub struct KvService {
 }
 
 impl KvService {
-    pub const MESSAGE_KINDS: &'static [&'static str] =
-        &["OpenSession", "Propose", "Read", "Done", "Opened", "SessionEnded", "NotLeader"];
+    pub const MESSAGE_KINDS: &'static [&'static str] = &[
+        "OpenSession",
+        "Propose",
+        "Read",
+        "Done",
+        "Opened",
+        "SessionEnded",
+        "NotLeader",
+    ];
 }
 
 impl<P: Process<Request = KvRequest, Response = KvResponse>> Service<P> for KvService {
@@ -28,7 +36,11 @@ impl<P: Process<Request = KvRequest, Response = KvResponse>> Service<P> for KvSe
             Operation::Cas { key, old, new } => KvOp::Cas { key, old, new },
             Operation::Propose { .. } => unreachable!("`Propose` is for single-decree Paxos"),
         };
-        KvRequest::Propose(KvCommand { session: SessionId(session), sequence, op })
+        KvRequest::Propose(KvCommand {
+            session: SessionId(session),
+            sequence,
+            op,
+        })
     }
 
     fn can_any_node_serve(&self, operation: Operation) -> bool {

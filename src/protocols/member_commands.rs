@@ -7,13 +7,22 @@ use crate::replication::NodeSet;
 /// The minimum number of members after a `remove` command that names no node.
 pub(super) const MIN_MEMBERS: usize = 3;
 
-pub(super) const COMMAND: AdminCommand =
-    AdminCommand { name: "", doc: "", nodes: AdminArguments::None, changes_members: false, needs: "" };
+pub(super) const COMMAND: AdminCommand = AdminCommand {
+    name: "",
+    doc: "",
+    nodes: AdminArguments::None,
+    changes_members: false,
+    needs: "",
+};
 
-pub(super) const MEMBERSHIP_CHANGE: AdminCommand =
-    AdminCommand { nodes: AdminArguments::UpTo(&["NODE"]), changes_members: true, ..COMMAND };
+pub(super) const MEMBERSHIP_CHANGE: AdminCommand = AdminCommand {
+    nodes: AdminArguments::UpTo(&["NODE"]),
+    changes_members: true,
+    ..COMMAND
+};
 
-/// Declares admin commands. `COMMAND "stop" { needs: X }` copies `COMMAND` and sets the field `needs` to `X`.
+/// Declares admin commands. `COMMAND "stop" { needs: X }` copies `COMMAND` and sets the field
+/// `needs` to `X`.
 macro_rules! admin_commands {
     ($($(#[doc = $doc:literal])+ $base:ident $name:literal $({ $($field:ident: $value:expr),+ })?;)+) => {
         &[$(AdminCommand {
@@ -26,16 +35,25 @@ macro_rules! admin_commands {
 }
 pub(super) use admin_commands;
 
-pub(super) fn parse_admin_command<'a>(all: &[AdminCommand], text: &'a str) -> Option<(&'a str, Vec<NodeId>)> {
+pub(super) fn parse_admin_command<'a>(
+    all: &[AdminCommand],
+    text: &'a str,
+) -> Option<(&'a str, Vec<NodeId>)> {
     let mut words = text.split_whitespace();
     let name = words.next()?;
     let command = all.iter().find(|command| command.name == name)?;
     let nodes: Option<Vec<NodeId>> = words.map(|word| word.parse().ok().map(NodeId)).collect();
-    nodes.filter(|nodes| nodes.len() <= command.max_arguments()).map(|nodes| (name, nodes))
+    nodes
+        .filter(|nodes| nodes.len() <= command.max_arguments())
+        .map(|nodes| (name, nodes))
 }
 
 pub(super) fn format_node_range(count: u32) -> String {
-    if count == 1 { "node 0".to_owned() } else { format!("nodes 0 to {}", count - 1) }
+    if count == 1 {
+        "node 0".to_owned()
+    } else {
+        format!("nodes 0 to {}", count - 1)
+    }
 }
 
 /// Reports a command that cannot change the members, such as `add 0` if node 0 is already a member.
@@ -45,12 +63,19 @@ pub(super) fn check_member_command(
     command: &AdminRequest<'_>,
 ) -> Option<KeyProblem> {
     let is_member = |node: NodeId| node.0 < members;
-    let problem = |message: String, key| Some(KeyProblem::new("command", message).conflicting_with(key));
+    let problem =
+        |message: String, key| Some(KeyProblem::new("command", message).conflicting_with(key));
     let too_few = |count: u32| {
-        format!("without a node id at least {MIN_MEMBERS} {role}s must remain, and there are only {count}")
+        format!(
+            "without a node id at least {MIN_MEMBERS} {role}s must remain, and there are only \
+             {count}"
+        )
     };
     if command.nodes == 1 {
-        return problem("a cluster of one node has no other members".to_owned(), "nodes");
+        return problem(
+            "a cluster of one node has no other members".to_owned(),
+            "nodes",
+        );
     }
     if name == "remove" && nodes.is_empty() && command.nodes as usize <= MIN_MEMBERS {
         return problem(too_few(command.nodes), "nodes");
@@ -61,14 +86,25 @@ pub(super) fn check_member_command(
     let names_all_members = (0..members).all(|node| nodes.contains(&NodeId(node)));
     let message = match (name, nodes) {
         ("add" | "add-learner", [node]) if is_member(*node) => {
-            format!("node {} is already a {role}, as are {}", node.0, format_node_range(members))
+            format!(
+                "node {} is already a {role}, as are {}",
+                node.0,
+                format_node_range(members)
+            )
         }
         ("add" | "add-learner", []) | ("replace", [] | [_]) if members == command.nodes => {
-            format!("all {members} nodes are already {role}s; set `{members_key}` to keep some nodes spare")
+            format!(
+                "all {members} nodes are already {role}s; set `{members_key}` to keep some nodes \
+                 spare"
+            )
         }
         ("remove", [_]) if members == 1 => format!("one {role} must remain"),
         ("remove", [node]) | ("replace", [node, ..]) if !is_member(*node) => {
-            format!("node {} is not a member; only {} are", node.0, format_node_range(members))
+            format!(
+                "node {} is not a member; only {} are",
+                node.0,
+                format_node_range(members)
+            )
         }
         ("remove", []) if members as usize <= MIN_MEMBERS => too_few(members),
         ("members", [_, ..]) if names_all_members && nodes.iter().all(|node| is_member(*node)) => {

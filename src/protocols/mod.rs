@@ -1,6 +1,7 @@
 //! A protocol is a state machine that uses the interface in [`process`](crate::process).
-//! In each protocol, only the file `protocol.rs` uses scenarios and the simulator. The other files import
-//! only from the layers 0 to 3 of `ARCHITECTURE.md`, and from the shared files in this folder.
+//! In each protocol, only the file `protocol.rs` uses scenarios and the simulator. The other files
+//! import only from the layers 0 to 3 of `ARCHITECTURE.md`, and from the shared files in this
+//! folder.
 //!
 //! The compiler warns if the constant `PROTOCOL` of a protocol is missing from [`PROTOCOLS`].
 

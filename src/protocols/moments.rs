@@ -15,23 +15,27 @@ macro_rules! moments {
 moments! {
     /// A node starts an election or a new ballot. The target `peer` is the previous leader.
     CAMPAIGNING = "campaigning";
-    /// A node granted a vote or a promise, which may not be durable yet. The target `peer` is the candidate.
+    /// A node granted a vote or a promise, which may not be durable yet. The target `peer` is the
+    /// candidate.
     VOTED = "voted";
-    /// A node became the leader or the primary, and has committed nothing in this role. The target `peer` is
-    /// the previous leader or primary.
+    /// A node became the leader or the primary, and has committed nothing in this role. The target
+    /// `peer` is the previous leader or primary.
     ELECTED = "elected";
     /// A leader stepped down.
     DEPOSED = "deposed";
-    /// A node received new data, which may not be durable yet. The target `peer` is the sender of the data.
+    /// A node received new data, which may not be durable yet. The target `peer` is the sender of
+    /// the data.
     STORED = "stored";
-    /// A leader or primary committed data for the first time in this role. Other nodes do not know about the
-    /// commit yet.
+    /// A leader or primary committed data for the first time in this role. Other nodes do not know
+    /// about the commit yet.
     FIRST_COMMIT = "first-commit";
-    /// A node learned from its peers that new data is committed. Other nodes may not know about the commit.
+    /// A node learned from its peers that new data is committed. Other nodes may not know about the
+    /// commit.
     COMMITTED = "committed";
     /// A node removed conflicting entries from its log. The target `peer` is the leader.
     TRUNCATED = "truncated";
-    /// A node stored an uncommitted membership change. On a follower, the target `peer` is the leader.
+    /// A node stored an uncommitted membership change. On a follower, the target `peer` is the
+    /// leader.
     RECONFIGURED = "reconfigured";
     /// A leader starts to send its log to a new member. The target `peer` is the new member.
     CATCHING_UP = "catching-up";
@@ -45,14 +49,16 @@ moments! {
     TRANSFERRING = "transferring";
     /// A leader answered a read during its lease, without messages to other nodes.
     LEASE_READ = "lease-read";
-    /// The supervisors start to replace the primary. The target `peer` is the new primary if the supervisors
-    /// have already selected one, and the old primary otherwise.
+    /// The supervisors start to replace the primary. The target `peer` is the new primary if the
+    /// supervisors have already selected one, and the old primary otherwise.
     FAILING_OVER = "failing-over";
     /// A replica learned of a new epoch. The target `peer` is the primary of the new epoch.
     EPOCH_ENTERED = "epoch-entered";
-    /// A primary asked the supervisors to add the target `peer` to the in-sync set, or to remove it.
+    /// A primary asked the supervisors to add the target `peer` to the in-sync set, or to remove
+    /// it.
     RESYNCING = "resyncing";
-    /// A primary delays new writes until a secondary has caught up. The target `peer` is the secondary.
+    /// A primary delays new writes until a secondary has caught up. The target `peer` is the
+    /// secondary.
     HARD_STOP = "hard-stop";
 }
 
@@ -63,17 +69,60 @@ pub(super) const PAXOS: &[Moment] = &[VOTED, ELECTED, STORED, CAMPAIGNING, COMMI
 pub(super) const ABD: &[Moment] = &[STORED, COMMITTED];
 
 pub(super) const RAFT: &[Moment] = concat_slices![
-    &[ELECTED, FIRST_COMMIT, CAMPAIGNING, VOTED, TRANSFERRING, RECONFIGURED, DEPOSED, TRUNCATED],
-    &[CATCHING_UP, SNAPSHOT_PART, SNAPSHOT_INSTALLED, COMPACTED, LEASE_READ, STORED, COMMITTED],
+    &[
+        ELECTED,
+        FIRST_COMMIT,
+        CAMPAIGNING,
+        VOTED,
+        TRANSFERRING,
+        RECONFIGURED,
+        DEPOSED,
+        TRUNCATED
+    ],
+    &[
+        CATCHING_UP,
+        SNAPSHOT_PART,
+        SNAPSHOT_INSTALLED,
+        COMPACTED,
+        LEASE_READ,
+        STORED,
+        COMMITTED
+    ],
 ];
 
 pub(super) const MULTI_PAXOS: &[Moment] = concat_slices![
-    &[ELECTED, FIRST_COMMIT, VOTED, RECONFIGURED, CAMPAIGNING, DEPOSED, SNAPSHOT_PART],
+    &[
+        ELECTED,
+        FIRST_COMMIT,
+        VOTED,
+        RECONFIGURED,
+        CAMPAIGNING,
+        DEPOSED,
+        SNAPSHOT_PART
+    ],
     &[SNAPSHOT_INSTALLED, COMPACTED, STORED, LEASE_READ, COMMITTED],
 ];
 
 /// The supervisors use Raft, so the list also contains moments of Raft, such as [`VOTED`].
 pub(super) const PRIMARY_SECONDARY: &[Moment] = concat_slices![
-    &[EPOCH_ENTERED, ELECTED, FIRST_COMMIT, FAILING_OVER, HARD_STOP, DEPOSED, RESYNCING, TRUNCATED],
-    &[TRANSFERRING, STORED, SNAPSHOT_PART, SNAPSHOT_INSTALLED, COMPACTED, VOTED, CAMPAIGNING, COMMITTED],
+    &[
+        EPOCH_ENTERED,
+        ELECTED,
+        FIRST_COMMIT,
+        FAILING_OVER,
+        HARD_STOP,
+        DEPOSED,
+        RESYNCING,
+        TRUNCATED
+    ],
+    &[
+        TRANSFERRING,
+        STORED,
+        SNAPSHOT_PART,
+        SNAPSHOT_INSTALLED,
+        COMPACTED,
+        VOTED,
+        CAMPAIGNING,
+        COMMITTED
+    ],
 ];

@@ -1,5 +1,5 @@
-//! Raft replicates the Agency of ArangoDB. This module connects the two protocols, which do not import each
-//! other.
+//! Raft replicates the Agency of ArangoDB. This module connects the two protocols, which do not
+//! import each other.
 
 use super::arangodb::{self, AgencyStore, Config, Consensus};
 use super::raft::{self, Raft, RaftBugs, RaftConfig, VOTE_BYTES};

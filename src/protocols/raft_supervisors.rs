@@ -41,6 +41,9 @@ mod tests {
     fn each_message_kind_is_listed_once() {
         let all: BTreeSet<_> = Message::KINDS.iter().chain(raft::Message::KINDS).collect();
         let listed = Raft::MESSAGE_KINDS;
-        assert_eq!((listed.len(), listed.iter().collect::<BTreeSet<_>>()), (all.len(), all));
+        assert_eq!(
+            (listed.len(), listed.iter().collect::<BTreeSet<_>>()),
+            (all.len(), all)
+        );
     }
 }

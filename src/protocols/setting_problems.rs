@@ -10,7 +10,11 @@ pub(super) fn check_node_count(nodes: u32, max: u32) -> Option<KeyProblem> {
 }
 
 /// For the scenario key `voters = 3`, `role` is `voters` and `count` is 3.
-pub(super) fn check_node_count_of_role(role: &'static str, count: u32, nodes: u32) -> Option<KeyProblem> {
+pub(super) fn check_node_count_of_role(
+    role: &'static str,
+    count: u32,
+    nodes: u32,
+) -> Option<KeyProblem> {
     let message = || format!("{nodes} nodes cannot have {count} {role}");
     (count > nodes).then(|| KeyProblem::new(role, message()).conflicting_with("nodes"))
 }
@@ -23,14 +27,16 @@ pub(super) fn check_heartbeat_interval(
 ) -> Option<KeyProblem> {
     let [found, limit] = [interval, timeout].map(format_exact_duration);
     let message = format!(
-        "heartbeats must arrive before {receivers} time out: `heartbeat_interval` ({found}) is not below \
-         `{key}` ({limit})"
+        "heartbeats must arrive before {receivers} time out: `heartbeat_interval` ({found}) is \
+         not below `{key}` ({limit})"
     );
-    (interval >= timeout).then(|| KeyProblem::new("heartbeat_interval", message).conflicting_with(key))
+    (interval >= timeout)
+        .then(|| KeyProblem::new("heartbeat_interval", message).conflicting_with(key))
 }
 
-/// Votes must arrive before a candidate times out (Raft §5.6). `slowest_key` is the scenario key that adds the
-/// longest delay to the round trip. Failed elections multiply the timeout by at most `max_back_off`.
+/// Votes must arrive before a candidate times out (Raft §5.6). `slowest_key` is the scenario key
+/// that adds the longest delay to the round trip. Failed elections multiply the timeout by at most
+/// `max_back_off`.
 pub(super) fn check_election_timeout(
     role: &str,
     (round_trip, slowest_key): (SimDuration, &'static str),
@@ -39,35 +45,56 @@ pub(super) fn check_election_timeout(
 ) -> Option<KeyProblem> {
     let limit = timeout * max_back_off;
     let [vote, longest] = [round_trip, limit].map(format_exact_duration);
-    let factor = if max_back_off == 1 { String::new() } else { format!("{max_back_off} times ") };
+    let factor = if max_back_off == 1 {
+        String::new()
+    } else {
+        format!("{max_back_off} times ")
+    };
     let message = format!(
-        "no {role} can be elected: a vote takes at least {vote} (two messages and the syncs), and a candidate \
-         waits at most {longest} ({factor}`{key}`)"
+        "no {role} can be elected: a vote takes at least {vote} (two messages and the syncs), \
+         and a candidate waits at most {longest} ({factor}`{key}`)"
     );
     (round_trip >= limit).then(|| KeyProblem::new(key, message).conflicting_with(slowest_key))
 }
 
-/// A run may be shorter than a default timeout, but not shorter than a timeout that the scenario sets.
+/// A run may be shorter than a default timeout, but not shorter than a timeout that the scenario
+/// sets.
 pub(super) fn check_run_duration(
     settings: &Settings,
     duration: Option<SimDuration>,
     (key, timeout): (&'static str, SimDuration),
     consequence: &str,
 ) -> Option<KeyProblem> {
-    let duration = duration.filter(|duration| timeout >= *duration && settings.is_set_by_scenario(key))?;
-    let message = format!("{consequence}: the run ends after {}", format_exact_duration(duration));
+    let duration =
+        duration.filter(|duration| timeout >= *duration && settings.is_set_by_scenario(key))?;
+    let message = format!(
+        "{consequence}: the run ends after {}",
+        format_exact_duration(duration)
+    );
     Some(KeyProblem::new(key, message).conflicting_with("duration"))
 }
 
 /// If `grid_rows` is set, the grid determines the size of the quorums.
-pub(super) fn check_quorum_grid(settings: &Settings, quorums: QuorumSystem, members: u32) -> Vec<KeyProblem> {
+pub(super) fn check_quorum_grid(
+    settings: &Settings,
+    quorums: QuorumSystem,
+    members: u32,
+) -> Vec<KeyProblem> {
     let problem = |(key, phase): (&'static str, PaxosPhase)| {
         let size = quorums.min_quorum_size(phase, members as usize);
-        settings.count(key).filter(|written| *written != size as u64)?;
+        settings
+            .count(key)
+            .filter(|written| *written != size as u64)?;
         let row_or_column = format!("a complete row or column of {size} nodes");
         let message = format!("in this grid, a quorum of this phase is {row_or_column}");
         Some(KeyProblem::new(key, message).conflicting_with("grid_rows"))
     };
-    let keys = [("phase1_quorum", PaxosPhase::One), ("phase2_quorum", PaxosPhase::Two)];
-    keys.into_iter().filter(|_| settings.has_key("grid_rows")).filter_map(problem).collect()
+    let keys = [
+        ("phase1_quorum", PaxosPhase::One),
+        ("phase2_quorum", PaxosPhase::Two),
+    ];
+    keys.into_iter()
+        .filter(|_| settings.has_key("grid_rows"))
+        .filter_map(problem)
+        .collect()
 }

@@ -1,10 +1,14 @@
-//! The sharded service replicates its map and its groups with the log protocols. This module connects the
-//! protocols, which do not import each other.
+//! The sharded service replicates its map and its groups with the log protocols. This module
+//! connects the protocols, which do not import each other.
 
 use super::multi_paxos::{self, MultiPaxos, MultiPaxosConfig};
-use super::primary_secondary::{self, ClusterConfig, PrimarySecondary, Replica, SupervisorProtocol};
+use super::primary_secondary::{
+    self, ClusterConfig, PrimarySecondary, Replica, SupervisorProtocol,
+};
 use super::raft::{self, Raft, RaftBugs, RaftConfig};
-use super::sharded::{self, Bug, Config, GroupProtocol, GroupProtocols, ReadMode, ShardMap, ShardStore};
+use super::sharded::{
+    self, Bug, Config, GroupProtocol, GroupProtocols, ReadMode, ShardMap, ShardStore,
+};
 use crate::base::SimDuration;
 use crate::base::keys::{CheckSpec, Settings};
 use crate::concat_slices;
@@ -21,11 +25,14 @@ impl GroupProtocols for ShippedGroups {
     type MultiPaxos = MultiPaxos<ShardStore>;
     type PrimarySecondary = PrimarySecondary<Replica<ShardStore>, Raft>;
 
-    /// The kinds of primary/secondary replication include those of Raft, and the `Fetch` of Multi-Paxos.
+    /// The kinds of primary/secondary replication include those of Raft, and the `Fetch` of
+    /// Multi-Paxos.
     const MESSAGE_KINDS: &'static [&'static str] = concat_slices![
         sharded::MESSAGE_KINDS,
         <Raft as SupervisorProtocol>::MESSAGE_KINDS,
-        &["Prepare", "Promise", "Accept", "Accepted", "Nack", "Chosen", "Piece"],
+        &[
+            "Prepare", "Promise", "Accept", "Accepted", "Nack", "Chosen", "Piece"
+        ],
     ];
 
     const CHECKS: &'static [CheckSpec] = concat_slices![
@@ -100,7 +107,11 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for MultiPaxos<S> {
             election_timeout_min: config.election_timeout_min,
             election_timeout_max: config.election_timeout_max,
             heartbeat_interval: config.heartbeat_interval,
-            reads: if is_stale { multi_paxos::ReadMode::Stale } else { multi_paxos::ReadMode::Confirm },
+            reads: if is_stale {
+                multi_paxos::ReadMode::Stale
+            } else {
+                multi_paxos::ReadMode::Confirm
+            },
             snapshot_after: config.snapshot_after,
             snapshot_keep: config.snapshot_after / 10,
             ..MultiPaxosConfig::with_node_count(config.replicas)
@@ -129,12 +140,20 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for MultiPaxos<S> {
     }
 
     fn estimate_recovery_time(config: &Config, hop: SimDuration, vote: SimDuration) -> SimDuration {
-        let max = <Self as GroupProtocol<S>>::create_config(config).max_election_timeout_after_back_off();
-        estimate_election_time(4, config.replicas, (config.election_timeout_min, max), hop, vote)
+        let max =
+            <Self as GroupProtocol<S>>::create_config(config).max_election_timeout_after_back_off();
+        estimate_election_time(
+            4,
+            config.replicas,
+            (config.election_timeout_min, max),
+            hop,
+            vote,
+        )
     }
 }
 
-/// Each server hosts a replica and a supervisor. Writes need a majority of the replicas in the in-sync set.
+/// Each server hosts a replica and a supervisor. Writes need a majority of the replicas in the
+/// in-sync set.
 impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>, Raft> {
     type Monitor = PrimarySecondaryMonitors;
 
@@ -173,7 +192,10 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>
         let supervisors = Raft::create_supervisor_protocol_config(&replicas);
         ClusterConfig {
             replicas,
-            group: RaftConfig { heartbeat_interval: config.heartbeat_interval, ..supervisors },
+            group: RaftConfig {
+                heartbeat_interval: config.heartbeat_interval,
+                ..supervisors
+            },
         }
     }
 
@@ -192,8 +214,9 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>
         boot: Boot<Self::Record>,
         ctx: &mut Context<Self>,
     ) -> Self {
-        let start_replica =
-            |config: &_, boot, ctx: &mut Context<_>| Replica::start_with_machine(config, machine, boot, ctx);
+        let start_replica = |config: &_, boot, ctx: &mut Context<_>| {
+            Replica::start_with_machine(config, machine, boot, ctx)
+        };
         PrimarySecondary::start_node(config, &boot, start_replica, ctx)
     }
 
@@ -203,10 +226,15 @@ impl<S: StateMachine + 'static> GroupProtocol<S> for PrimarySecondary<Replica<S>
 
     fn is_heartbeat_timer(timer: Self::Timer) -> bool {
         use primary_secondary::message::Timer::{Heartbeat, Push};
-        matches!(timer, Either::First(Heartbeat | Push) | Either::Second(raft::Timer::Heartbeat))
+        matches!(
+            timer,
+            Either::First(Heartbeat | Push) | Either::Second(raft::Timer::Heartbeat)
+        )
     }
 
     fn estimate_recovery_time(config: &Config, hop: SimDuration, vote: SimDuration) -> SimDuration {
-        <Self as GroupProtocol<S>>::create_config(config).replicas.max_recovery_time(hop, vote)
+        <Self as GroupProtocol<S>>::create_config(config)
+            .replicas
+            .max_recovery_time(hop, vote)
     }
 }

@@ -8,16 +8,29 @@ pub fn align_columns(rows: &[Vec<impl AsRef<str>>], indent: usize, max_width: us
     let width = |column: usize| {
         // The last cell of a row does not influence the width of its column.
         let cells = rows.iter().filter(|row| row.len() > column + 1);
-        cells.map(|row| row[column].as_ref().chars().count()).max().unwrap_or(0)
+        cells
+            .map(|row| row[column].as_ref().chars().count())
+            .max()
+            .unwrap_or(0)
     };
     let widths: Vec<usize> = (0..count).map(width).collect();
     let mut text = String::new();
     for row in rows {
-        let Some((last, others)) = row.split_last() else { continue };
+        let Some((last, others)) = row.split_last() else {
+            continue;
+        };
         let mut start = " ".repeat(indent);
-        start.extend(others.iter().zip(&widths).map(|(cell, width)| format!("{:<width$}  ", cell.as_ref())));
+        start.extend(
+            others
+                .iter()
+                .zip(&widths)
+                .map(|(cell, width)| format!("{:<width$}  ", cell.as_ref())),
+        );
         let column = start.chars().count();
-        for line in wrap_text(last.as_ref(), max_width.saturating_sub(column).max(MIN_LAST_WIDTH)) {
+        for line in wrap_text(
+            last.as_ref(),
+            max_width.saturating_sub(column).max(MIN_LAST_WIDTH),
+        ) {
             text += format!("{start}{line}").trim_end();
             text.push('\n');
             start = " ".repeat(column);
@@ -43,7 +56,9 @@ fn wrap_text(text: &str, width: usize) -> Vec<String> {
     for word in text.split_whitespace() {
         match lines.last_mut() {
             Some(row) if row.is_empty() => row.push_str(word),
-            Some(row) if row.chars().count() + 1 + word.chars().count() <= width => row.extend([" ", word]),
+            Some(row) if row.chars().count() + 1 + word.chars().count() <= width => {
+                row.extend([" ", word])
+            }
             _ => lines.push(word.to_owned()),
         }
     }
@@ -57,7 +72,11 @@ mod tests {
     #[test]
     fn table_columns_are_aligned_and_wrapped() {
         let row = |cells: [&str; 2]| cells.map(str::to_owned).to_vec();
-        let text = align_columns(&[row(["a", "one"]), row(["bcd", &"word ".repeat(30)])], 2, MAX_WIDTH);
+        let text = align_columns(
+            &[row(["a", "one"]), row(["bcd", &"word ".repeat(30)])],
+            2,
+            MAX_WIDTH,
+        );
         let found: Vec<&str> = text.lines().collect();
         assert_eq!(found[0], "  a    one");
         assert!(found[1].starts_with("  bcd  word word") && found[1].len() <= MAX_WIDTH);
@@ -65,6 +84,9 @@ mod tests {
         let long = align_columns(&[row(["a", &"word ".repeat(30)])], 2, usize::MAX);
         assert_eq!((long.lines().count(), long.len()), (1, 2 + 1 + 2 + 149 + 1));
         assert_eq!(shorten_text_to_line("short"), "short");
-        assert_eq!(shorten_text_to_line(&"é".repeat(200)).chars().count(), MAX_WIDTH);
+        assert_eq!(
+            shorten_text_to_line(&"é".repeat(200)).chars().count(),
+            MAX_WIDTH
+        );
     }
 }

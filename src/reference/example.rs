@@ -58,13 +58,19 @@ const TWO_RACKS: &str = "[topology]\nnodes = [\"eu-west-1/a/r1\", \"eu-west-1/b/
 
 impl Reference {
     fn create_example_value(&self, section: &str, key: &Key) -> String {
-        // An example value of `faults.clog.to` takes precedence over the example values of `faults.to` and `to`.
-        let general = if section.starts_with(SECTION.name) { SECTION.name } else { section };
+        // An example value of `faults.clog.to` takes precedence over the example values of
+        // `faults.to` and `to`.
+        let general = if section.starts_with(SECTION.name) {
+            SECTION.name
+        } else {
+            section
+        };
         let names = [section, general, ""].map(|section| join_key_path(section, key.name));
         if let Some(example) = names.iter().find_map(|name| find_example_value(name)) {
             return example.to_owned();
         }
-        let first = |valid_names: &[&str]| format!("\"{}\"", valid_names.first().unwrap_or(&"none"));
+        let first =
+            |valid_names: &[&str]| format!("\"{}\"", valid_names.first().unwrap_or(&"none"));
         match (key.kind, key.default) {
             (KeyKind::Probability, _) => "0.05".to_owned(),
             (KeyKind::Bool, _) => "true".to_owned(),
@@ -91,13 +97,18 @@ impl Reference {
             (KeyKind::Quota, None) => "\"minority\"".to_owned(),
             (KeyKind::Node, None) => "0".to_owned(),
             (KeyKind::Nodes, None) => "[0, 1]".to_owned(),
-            (KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups, None) => "[[0, 1], [2]]".to_owned(),
+            (KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups, None) => {
+                "[[0, 1], [2]]".to_owned()
+            }
             (KeyKind::Target, None) => "\"leader\"".to_owned(),
             (KeyKind::TargetPair, None) => "[\"leader\", \"random\"]".to_owned(),
             (KeyKind::ProtocolSettings, None) => "{}".to_owned(),
             (KeyKind::MomentCondition, None) => first(&self.list_valid_names(ScenarioItem::Moment)),
             (KeyKind::Moments(moments), None) => {
-                format!("[{}]", first(&moments.iter().map(|moment| moment.name).collect::<Vec<_>>()))
+                format!(
+                    "[{}]",
+                    first(&moments.iter().map(|moment| moment.name).collect::<Vec<_>>())
+                )
             }
         }
     }
@@ -111,12 +122,15 @@ impl Reference {
         section: &str,
         keys: impl IntoIterator<Item = &'k Key>,
     ) -> String {
-        keys.into_iter().map(|key| self.format_example_line(section, key) + "\n").collect()
+        keys.into_iter()
+            .map(|key| self.format_example_line(section, key) + "\n")
+            .collect()
     }
 
     /// Returns `None` for names that occur in no scenario, such as models of `atropos check`.
     pub fn create_example_scenario(&self, topic: &Topic) -> Option<String> {
-        let fault = |kind, lines| format!("[[faults]]\nkind = \"{kind}\"\n{lines}every = \"10s\"\n");
+        let fault =
+            |kind, lines| format!("[[faults]]\nkind = \"{kind}\"\n{lines}every = \"10s\"\n");
         let crash_when = |target: &str, moment: &str| {
             format!("[[faults]]\nkind = \"crash\"\ntarget = \"{target}\"\nwhen = \"{moment}\"\n")
         };
@@ -126,20 +140,34 @@ impl Reference {
             Topic::Fault(kind) => self.create_fault_example_with_verdict(kind, ""),
             Topic::FaultKey(kind, key) => self.create_fault_example_with_verdict(kind, key.name),
             Topic::Protocol(protocol) => format!("protocol = \"{}\"\n", protocol.name),
-            Topic::Bug(spec, bug) => format!("protocol = \"{}\"\nbugs = [\"{}\"]\n", spec.name, bug.name),
+            Topic::Bug(spec, bug) => {
+                format!("protocol = \"{}\"\nbugs = [\"{}\"]\n", spec.name, bug.name)
+            }
             Topic::Check(check) => {
                 // The key `levels` enables the check of a consistency level.
                 let level = ConsistencyPromise::from_name(check.name);
                 let levels = level.map(|_| format!("[check]\nlevels = [\"{}\"]\n\n", check.name));
-                // Replicas converge only after the clients stop, so the example sets `clients.until`.
+                // Replicas converge only after the clients stop, so the example sets
+                // `clients.until`.
                 let is_convergence = level == Some(ConsistencyPromise::Convergence);
-                let clients = if is_convergence { "[clients]\nuntil = \"10s\"\n\n" } else { "" };
-                let expect = format!("[expect]\nverdict = \"invalid\"\ncheck = \"{}\"\n", check.name);
+                let clients = if is_convergence {
+                    "[clients]\nuntil = \"10s\"\n\n"
+                } else {
+                    ""
+                };
+                let expect = format!(
+                    "[expect]\nverdict = \"invalid\"\ncheck = \"{}\"\n",
+                    check.name
+                );
                 format!("{clients}{}{expect}", levels.unwrap_or_default())
             }
             Topic::Message(_, kind) => fault("drop", format!("message = \"{kind}\"\n")),
             Topic::Command(_, command) => {
-                let target = if command.name == "revive" { "all" } else { "leader" };
+                let target = if command.name == "revive" {
+                    "all"
+                } else {
+                    "leader"
+                };
                 let lines = format!("command = \"{}\"\ntarget = \"{target}\"\n", command.name);
                 command.needs.to_owned() + &fault("admin", lines)
             }
@@ -166,8 +194,12 @@ impl Reference {
         match section {
             "" => line + "\n",
             _ if section == SECTION.name => self.create_example_of_first_fault_kind(key.name),
-            _ if section.starts_with(TOPOLOGY.name) => self.create_topology_example(section, key.name),
-            _ if key.name == "racks_from_topology" => format!("{TWO_RACKS}{}\n{line}\n", entry.header()),
+            _ if section.starts_with(TOPOLOGY.name) => {
+                self.create_topology_example(section, key.name)
+            }
+            _ if key.name == "racks_from_topology" => {
+                format!("{TWO_RACKS}{}\n{line}\n", entry.header())
+            }
             _ if section == EXPECT.name => match key.name {
                 "sometimes" => format!("[[expect]]\n{line}\n"),
                 "verdict" => format!("[expect]\n{line}\n"),
@@ -176,7 +208,8 @@ impl Reference {
                 _ => format!("[[contestant]]\nname = \"today\"\n\n[expect]\n{line}\n{verdict}\n"),
             },
             _ => {
-                // A key such as `buffer` is valid only together with another key, such as `bandwidth`.
+                // A key such as `buffer` is valid only together with another key, such as
+                // `bandwidth`.
                 let required = match key.name {
                     "buffer" => "bandwidth",
                     "read_back" => "until",
@@ -187,8 +220,16 @@ impl Reference {
                     "nodes" | "since" => "set",
                     _ => "",
                 };
-                let required = entry.section.keys.iter().filter(|other| other.name == required);
-                format!("{}\n{}{line}\n", entry.header(), self.format_example_lines(section, required))
+                let required = entry
+                    .section
+                    .keys
+                    .iter()
+                    .filter(|other| other.name == required);
+                format!(
+                    "{}\n{}{line}\n",
+                    entry.header(),
+                    self.format_example_lines(section, required)
+                )
             }
         }
     }
@@ -198,14 +239,24 @@ impl Reference {
         let is_independent = |key: &&Key| !["extends", "bugs"].contains(&key.name);
         match entry.repeats {
             _ if name == SECTION.name => self.create_example_of_first_fault_kind(""),
-            _ if name.starts_with(TOPOLOGY.name) => self.create_topology_example(ROUTE_SECTION.name, ""),
+            _ if name.starts_with(TOPOLOGY.name) => {
+                self.create_topology_example(ROUTE_SECTION.name, "")
+            }
             _ if name == EXPECT.name => "[expect]\nverdict = \"valid\"\n".to_owned(),
-            _ if name.is_empty() => self.format_example_lines("", keys.iter().filter(is_independent)),
+            _ if name.is_empty() => {
+                self.format_example_lines("", keys.iter().filter(is_independent))
+            }
             SectionRepetition::Never => {
-                let lines = keys.iter().filter_map(|key| Some(format!("{} = {}\n", key.name, key.default?)));
+                let lines = keys
+                    .iter()
+                    .filter_map(|key| Some(format!("{} = {}\n", key.name, key.default?)));
                 format!("[{name}]\n{}", lines.collect::<String>())
             }
-            _ => format!("{}\n{}", entry.header(), self.format_example_lines(name, keys)),
+            _ => format!(
+                "{}\n{}",
+                entry.header(),
+                self.format_example_lines(name, keys)
+            ),
         }
     }
 
@@ -217,8 +268,15 @@ impl Reference {
             )
         };
         if section == TOPOLOGY.name {
-            let required = if ["column", "matrix_is"].contains(&key) { "matrix" } else { "nodes" };
-            return format!("[{section}]\n{}", lines(&TOPOLOGY, &["nodes", required, key]));
+            let required = if ["column", "matrix_is"].contains(&key) {
+                "matrix"
+            } else {
+                "nodes"
+            };
+            return format!(
+                "[{section}]\n{}",
+                lines(&TOPOLOGY, &["nodes", required, key])
+            );
         }
         let nodes = lines(&TOPOLOGY, &["nodes"]);
         let route = lines(&ROUTE_SECTION, &["between", "latency", key]);
@@ -227,8 +285,15 @@ impl Reference {
 
     /// If no protocol tolerates the fault, the example expects the verdict `invalid`.
     pub(super) fn create_fault_example_with_verdict(&self, kind: &FaultKind, key: &str) -> String {
-        let is_tolerated = self.protocols.iter().any(|protocol| protocol.survives.contains(&kind.name));
-        let expect = if is_tolerated { "" } else { "\n[expect]\nverdict = \"invalid\"\n" };
+        let is_tolerated = self
+            .protocols
+            .iter()
+            .any(|protocol| protocol.survives.contains(&kind.name));
+        let expect = if is_tolerated {
+            ""
+        } else {
+            "\n[expect]\nverdict = \"invalid\"\n"
+        };
         self.create_fault_example(kind, key) + expect
     }
 
@@ -238,18 +303,35 @@ impl Reference {
     }
 
     pub(super) fn create_fault_example(&self, kind: &FaultKind, key: &str) -> String {
-        let form = kind.forms.iter().find(|form| form.contains(&key)).or(kind.forms.first());
+        let form = kind
+            .forms
+            .iter()
+            .find(|form| form.contains(&key))
+            .or(kind.forms.first());
         let mut names = form.map_or(Vec::new(), |form| form.to_vec());
-        let message = kind.keys.iter().find(|key| key.kind == KeyKind::Name(ScenarioItem::Message));
-        let has_message = key.is_empty() && !self.list_valid_names(ScenarioItem::Message).is_empty();
+        let message = kind
+            .keys
+            .iter()
+            .find(|key| key.kind == KeyKind::Name(ScenarioItem::Message));
+        let has_message =
+            key.is_empty() && !self.list_valid_names(ScenarioItem::Message).is_empty();
         names.extend(message.filter(|_| has_message).map(|key| key.name));
         if !kind.is_time_optional || matches!(key, "" | "until") {
-            names.push(if ["at", "when"].contains(&key) { key } else { "every" });
+            names.push(if ["at", "when"].contains(&key) {
+                key
+            } else {
+                "every"
+            });
         }
         if !key.is_empty() && key != SECTION.keys[0].name && !names.contains(&key) {
             names.push(key);
         }
-        let find = |name: &str| kind.keys.iter().chain(SECTION.keys).find(|key| key.name == name);
+        let find = |name: &str| {
+            kind.keys
+                .iter()
+                .chain(SECTION.keys)
+                .find(|key| key.name == name)
+        };
         let keys = names.iter().filter_map(|name| find(name));
         let lines = self.format_example_lines(&join_key_path(SECTION.name, kind.name), keys);
         format!("[[{}]]\nkind = \"{}\"\n{lines}", SECTION.name, kind.name)

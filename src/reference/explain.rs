@@ -14,7 +14,10 @@ const INDENT: usize = 2;
 
 pub(super) const DISTRIBUTIONS: [(&str, &str); 6] = [
     ("\"1ms\"", "constant"),
-    ("{ uniform = [\"1ms\", \"3ms\"] }", "uniform between the two"),
+    (
+        "{ uniform = [\"1ms\", \"3ms\"] }",
+        "uniform between the two",
+    ),
     (
         "{ exponential = { min = \"1ms\", mean = \"3ms\" } }",
         "exponential above `min`; `mean` is the mean of the whole latency",
@@ -29,7 +32,8 @@ pub(super) const DISTRIBUTIONS: [(&str, &str); 6] = [
     ),
     (
         "{ empirical = \"measured.csv\" }",
-        "measured values from a CSV file: a column named after its unit, such as `latency_ms`, and optionally `count`",
+        "measured values from a CSV file: a column named after its unit, such as `latency_ms`, \
+         and optionally `count`",
     ),
 ];
 
@@ -45,19 +49,32 @@ impl Reference {
             if topics[..i].iter().any(|other| is_same(&other)) {
                 continue;
             }
-            let names: Vec<String> = topics[i..].iter().filter(is_same).map(Topic::topic_name).collect();
-            let heading = if names.is_empty() { topic.topic_name() } else { names.join(", ") };
+            let names: Vec<String> = topics[i..]
+                .iter()
+                .filter(is_same)
+                .map(Topic::topic_name)
+                .collect();
+            let heading = if names.is_empty() {
+                topic.topic_name()
+            } else {
+                names.join(", ")
+            };
             blocks.push(self.describe_topic(&heading, topic));
         }
         blocks.join("\n")
     }
 
     pub fn format_overview_of_keys(&self) -> String {
-        let heading_line = |name: &str, doc: &str| shorten_text_to_line(&format!("{name}  {doc}")) + "\n";
+        let heading_line =
+            |name: &str, doc: &str| shorten_text_to_line(&format!("{name}  {doc}")) + "\n";
         let mut text = String::new();
         for entry in &self.sections {
             let section = &entry.section;
-            let heading = if section.name.is_empty() { "top of the file".to_owned() } else { entry.header() };
+            let heading = if section.name.is_empty() {
+                "top of the file".to_owned()
+            } else {
+                entry.header()
+            };
             text += &heading_line(&heading, extract_first_sentence(section.doc));
             text += &format_key_rows(section.keys);
             if section.name == SECTION.name {
@@ -73,20 +90,31 @@ impl Reference {
 
     fn describe_topic(&self, heading: &str, topic: &Topic) -> String {
         let plain = |what, doc: &str| (what, format_topic(doc, &[]));
-        let fact = |what, doc: &str, name, value: String| (what, format_topic(doc, &[(name, value)]));
+        let fact =
+            |what, doc: &str, name, value: String| (what, format_topic(doc, &[(name, value)]));
         let (what, body) = match topic {
             Topic::Section(entry) => ("a section of a scenario", self.describe_section(entry)),
             Topic::Key(entry, key) => ("a key", self.describe_setting(entry.section.name, key)),
             Topic::FaultKey(_, key) => ("a key", self.describe_setting(SECTION.name, key)),
             Topic::Fault(kind) => ("a kind of fault", self.describe_fault(kind)),
             Topic::Protocol(protocol) => ("a protocol", describe_protocol(protocol)),
-            Topic::Bug(spec, bug) => fact("a planted bug", bug.doc, "protocol", spec.name.to_owned()),
+            Topic::Bug(spec, bug) => {
+                fact("a planted bug", bug.doc, "protocol", spec.name.to_owned())
+            }
             Topic::Check(check) => {
                 let is_same = |own: CheckSpec| own.name == check.name;
-                let protocols = self.list_matching_protocols(|spec| list_protocol_checks(spec).any(is_same));
-                fact("a check of runs", check.doc, "protocols", protocols.join(", "))
+                let protocols =
+                    self.list_matching_protocols(|spec| list_protocol_checks(spec).any(is_same));
+                fact(
+                    "a check of runs",
+                    check.doc,
+                    "protocols",
+                    protocols.join(", "),
+                )
             }
-            Topic::Message(spec, kind) => plain("a kind of message", &describe_message(spec.name, kind)),
+            Topic::Message(spec, kind) => {
+                plain("a kind of message", &describe_message(spec.name, kind))
+            }
             Topic::Command(protocol, command) => {
                 let usage = format!("in an `admin` fault of a `{}` cluster", protocol.name);
                 let rows = [("written", command.usage_text()), ("use", usage)];
@@ -94,33 +122,57 @@ impl Reference {
             }
             Topic::Moment(moment) => {
                 let names = self.list_matching_protocols(|spec| {
-                    spec.list_moments().chain([&Moment::FORK]).any(|own| own == *moment)
+                    spec.list_moments()
+                        .chain([&Moment::FORK])
+                        .any(|own| own == *moment)
                 });
                 let what = "a critical moment, at which faults can occur";
                 fact(what, moment.doc, "protocols", names.join(", "))
             }
-            Topic::Observation(event) => plain("an observation for `[[expect]] sometimes`", event.doc),
+            Topic::Observation(event) => {
+                plain("an observation for `[[expect]] sometimes`", event.doc)
+            }
             Topic::Model(model) => {
                 let usage = format!("atropos check HISTORY --model {model}");
-                let rows = [("operations", model.list_operation_names().join(", ")), ("use", usage)];
-                ("a model for `atropos check`", format_topic(model.doc(), &rows))
+                let rows = [
+                    ("operations", model.list_operation_names().join(", ")),
+                    ("use", usage),
+                ];
+                (
+                    "a model for `atropos check`",
+                    format_topic(model.doc(), &rows),
+                )
             }
             Topic::Level(_, doc) => plain("a consistency level", doc),
-            Topic::Target(target, doc) => fact("a target of faults", doc, "written", format!("{target:?}")),
-            Topic::Distribution(_, syntax, meaning) => {
-                fact("a distribution of durations", meaning, "written", (*syntax).to_owned())
+            Topic::Target(target, doc) => {
+                fact("a target of faults", doc, "written", format!("{target:?}"))
             }
+            Topic::Distribution(_, syntax, meaning) => fact(
+                "a distribution of durations",
+                meaning,
+                "written",
+                (*syntax).to_owned(),
+            ),
             Topic::Preset(preset) => plain("a preset", preset.doc),
             Topic::Counter(counter) => plain("a counter of each run", counter.doc),
-            Topic::OutputNames(row) => {
-                plain("part of the output", &remove_link_addresses(parse_documentation_table_row(row).1))
-            }
+            Topic::OutputNames(row) => plain(
+                "part of the output",
+                &remove_link_addresses(parse_documentation_table_row(row).1),
+            ),
         };
-        let label = if matches!(topic, Topic::Preset(_)) { "settings of the preset" } else { "example" };
-        let example = self.create_example_scenario(topic).map_or(String::new(), |example| {
-            let lines = example.lines().map(|line| format!("{:INDENT$}{line}\n", ""));
-            format!("\n{:INDENT$}# {label}\n{}", "", lines.collect::<String>())
-        });
+        let label = if matches!(topic, Topic::Preset(_)) {
+            "settings of the preset"
+        } else {
+            "example"
+        };
+        let example = self
+            .create_example_scenario(topic)
+            .map_or(String::new(), |example| {
+                let lines = example
+                    .lines()
+                    .map(|line| format!("{:INDENT$}{line}\n", ""));
+                format!("\n{:INDENT$}# {label}\n{}", "", lines.collect::<String>())
+            });
         let heading = wrap_and_indent_paragraph(&format!("{heading}: {what}"), 0);
         format!("{heading}\n{body}{example}")
     }
@@ -129,17 +181,28 @@ impl Reference {
         let mut rows = vec![
             ("type", key.kind.name().to_owned()),
             ("unit", key.kind.unit_name().unwrap_or_default().to_owned()),
-            ("range", self.describe_value_range(key.kind).unwrap_or_default()),
+            (
+                "range",
+                self.describe_value_range(key.kind).unwrap_or_default(),
+            ),
             ("default", key.default.unwrap_or_default().to_owned()),
             ("since", key.since.to_owned()),
         ];
         let mut random_faults = self.list_keys_of_random_faults();
-        if random_faults.any(|(entry, other)| entry.section.name == section && other.name == key.name) {
-            rows.push(("tolerated by", self.describe_protocols_tolerating_fault(key.name)));
+        if random_faults
+            .any(|(entry, other)| entry.section.name == section && other.name == key.name)
+        {
+            rows.push((
+                "tolerated by",
+                self.describe_protocols_tolerating_fault(key.name),
+            ));
         }
         if let KeyKind::Latency | KeyKind::DurationOrLatency { .. } = key.kind {
             for (i, (syntax, meaning)) in DISTRIBUTIONS.iter().enumerate() {
-                rows.push((if i == 0 { "written" } else { "" }, format!("{syntax}: {meaning}")));
+                rows.push((
+                    if i == 0 { "written" } else { "" },
+                    format!("{syntax}: {meaning}"),
+                ));
             }
         }
         format_topic(key.doc, &rows)
@@ -160,7 +223,11 @@ impl Reference {
             kind,
             KeyKind::Target | KeyKind::Nodes | KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups
         );
-        let roles = if selects_nodes { self.list_node_roles() } else { Vec::new() };
+        let roles = if selects_nodes {
+            self.list_node_roles()
+        } else {
+            Vec::new()
+        };
         let roles: String = roles.iter().map(|role| format!(", role:{role}")).collect();
         kind.describe_range().map(|range| range + &roles)
     }
@@ -170,41 +237,76 @@ impl Reference {
         let mut text = wrap_and_indent_paragraph(entry.section.doc, INDENT) + "\n";
         text += &align_columns(&keys, INDENT, MAX_WIDTH);
         if entry.section.name == SECTION.name {
-            let rows: Vec<_> = list_schedulable_fault_kinds().map(|kind| vec![kind.name, kind.doc]).collect();
-            text += &format!("\n  kinds of fault\n{}", align_columns(&rows, 2 * INDENT, MAX_WIDTH));
+            let rows: Vec<_> = list_schedulable_fault_kinds()
+                .map(|kind| vec![kind.name, kind.doc])
+                .collect();
+            text += &format!(
+                "\n  kinds of fault\n{}",
+                align_columns(&rows, 2 * INDENT, MAX_WIDTH)
+            );
         }
         text
     }
 
     fn describe_fault(&self, kind: &FaultKind) -> String {
-        let rows: Vec<_> = kind.keys.iter().chain(&SECTION.keys[1..]).map(format_key_row).collect();
+        let rows: Vec<_> = kind
+            .keys
+            .iter()
+            .chain(&SECTION.keys[1..])
+            .map(format_key_row)
+            .collect();
         let names = self.describe_protocols_tolerating_fault(kind.name);
         let counter = find_fault_counter_name(kind).unwrap_or_default().to_owned();
-        let facts = [("needs", describe_required_keys(kind)), ("tolerated by", names), ("counter", counter)];
-        format!("{}\n{}", format_topic(kind.doc, &facts), align_columns(&rows, INDENT, MAX_WIDTH))
+        let facts = [
+            ("needs", describe_required_keys(kind)),
+            ("tolerated by", names),
+            ("counter", counter),
+        ];
+        format!(
+            "{}\n{}",
+            format_topic(kind.doc, &facts),
+            align_columns(&rows, INDENT, MAX_WIDTH)
+        )
     }
 }
 
 /// Protocols of other crates may use the message names of atropos with another meaning.
 fn describe_message(protocol: &str, kind: &str) -> String {
-    let is_shipped = PROTOCOLS.iter().any(|shipped| shipped.spec.name == protocol);
-    let mut rows =
-        CHAPTERS.lines().map(parse_documentation_table_row).filter(|(names, _)| names.contains(&kind));
-    let meaning = rows.next().filter(|_| is_shipped).map_or("", |(_, meaning)| meaning);
-    format!("{meaning} A message of `{protocol}`. Traces and the `message` key of faults use this name.")
+    let is_shipped = PROTOCOLS
+        .iter()
+        .any(|shipped| shipped.spec.name == protocol);
+    let mut rows = CHAPTERS
+        .lines()
+        .map(parse_documentation_table_row)
+        .filter(|(names, _)| names.contains(&kind));
+    let meaning = rows
+        .next()
+        .filter(|_| is_shipped)
+        .map_or("", |(_, meaning)| meaning);
+    format!(
+        "{meaning} A message of `{protocol}`. Traces and the `message` key of faults use this name."
+    )
 }
 
 /// A counter lists its clearest name last, such as `faults_skipped` after `misses`.
 pub(super) fn find_fault_counter_name(kind: &FaultKind) -> Option<&'static str> {
     let name = kind.counter?;
-    COUNTERS.iter().find(|counter| counter.names.contains(&name))?.names.last().copied()
+    COUNTERS
+        .iter()
+        .find(|counter| counter.names.contains(&name))?
+        .names
+        .last()
+        .copied()
 }
 
 fn describe_protocol(protocol: &ProtocolSpec) -> String {
     let names = |of| list_valid_names(of, std::slice::from_ref(protocol)).join(", ");
     let checks: Vec<&str> = protocol.checks.iter().map(|check| check.name).collect();
     let rows = [
-        ("keys", format!("in the section [{}]", protocol.section.name)),
+        (
+            "keys",
+            format!("in the section [{}]", protocol.section.name),
+        ),
         ("tolerates", protocol.survives.join(", ")),
         ("bugs", names(ScenarioItem::Bug)),
         ("checks", checks.join(", ")),
@@ -216,32 +318,66 @@ fn describe_protocol(protocol: &ProtocolSpec) -> String {
 
 fn format_topic(doc: &str, rows: &[(&str, String)]) -> String {
     let rows = rows.iter().filter(|(_, value)| !value.is_empty());
-    let rows: Vec<_> = rows.map(|(name, value)| vec![*name, value.as_str()]).collect();
+    let rows: Vec<_> = rows
+        .map(|(name, value)| vec![*name, value.as_str()])
+        .collect();
     let gap = if rows.is_empty() { "" } else { "\n" };
-    format!("{}{gap}{}", wrap_and_indent_paragraph(doc, INDENT), align_columns(&rows, INDENT, MAX_WIDTH))
+    format!(
+        "{}{gap}{}",
+        wrap_and_indent_paragraph(doc, INDENT),
+        align_columns(&rows, INDENT, MAX_WIDTH)
+    )
 }
 
 fn format_key_row(key: &Key) -> Vec<String> {
-    let default = key.default.map_or(String::new(), |default| format!(", default {default}"));
-    vec![key.name.to_owned(), format!("{} [{}{default}]", key.doc, key.kind.name())]
+    let default = key
+        .default
+        .map_or(String::new(), |default| format!(", default {default}"));
+    vec![
+        key.name.to_owned(),
+        format!("{} [{}{default}]", key.doc, key.kind.name()),
+    ]
 }
 
 fn format_key_rows(keys: &[Key]) -> String {
-    let rows = keys.iter().map(|key| vec![key.name, key.kind.name(), extract_first_sentence(key.doc)]);
+    let rows = keys
+        .iter()
+        .map(|key| vec![key.name, key.kind.name(), extract_first_sentence(key.doc)]);
     let text = align_columns(&rows.collect::<Vec<_>>(), 2 * INDENT, usize::MAX);
-    text.lines().map(|line| shorten_text_to_line(line) + "\n").collect()
+    text.lines()
+        .map(|line| shorten_text_to_line(line) + "\n")
+        .collect()
 }
 
 fn extract_first_sentence(text: &str) -> &str {
-    text.split_once(". ").map_or(text, |(first, _)| &text[..=first.len()])
+    text.split_once(". ")
+        .map_or(text, |(first, _)| &text[..=first.len()])
 }
 
 pub(super) fn describe_required_keys(kind: &FaultKind) -> String {
-    let form = |form: &&[&str]| form.iter().map(|key| format!("`{key}`")).collect::<Vec<_>>().join(" + ");
-    let all: Vec<String> = kind.forms.iter().map(form).filter(|form| !form.is_empty()).collect();
-    let mut needs = if all.len() < 2 { all } else { vec![format!("exactly one of {}", all.join(", "))] };
+    let form = |form: &&[&str]| {
+        form.iter()
+            .map(|key| format!("`{key}`"))
+            .collect::<Vec<_>>()
+            .join(" + ")
+    };
+    let all: Vec<String> = kind
+        .forms
+        .iter()
+        .map(form)
+        .filter(|form| !form.is_empty())
+        .collect();
+    let mut needs = if all.len() < 2 {
+        all
+    } else {
+        vec![format!("exactly one of {}", all.join(", "))]
+    };
     if !kind.is_time_optional {
         needs.push("`at`, `every` or `when`".to_owned());
     }
-    if needs.is_empty() { "no key".to_owned() } else { needs.join("; ") }
+    if needs.is_empty() {
+        "no key".to_owned()
+    } else {
+        needs.join("; ")
+    }
 }

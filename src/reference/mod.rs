@@ -1,4 +1,5 @@
-//! Generates the documentation of the scenario format from the declarations of keys, faults and protocols.
+//! Generates the documentation of the scenario format from the declarations of keys, faults and
+//! protocols.
 
 mod columns;
 mod example;
@@ -13,7 +14,9 @@ use std::collections::BTreeSet;
 pub use columns::align_columns;
 use output_names::parse_documentation_table_row;
 
-use crate::base::keys::{AdminCommand, BugSwitch, CheckSpec, Key, KeyKind, Moment, ScenarioItem, Target};
+use crate::base::keys::{
+    AdminCommand, BugSwitch, CheckSpec, Key, KeyKind, Moment, ScenarioItem, Target,
+};
 use crate::check::ModelName;
 use crate::engine::{COUNTERS, CounterSpec};
 use crate::faults::{FaultKind, list_schedulable_fault_kinds};
@@ -32,7 +35,10 @@ pub struct Reference {
 
 impl Reference {
     pub fn new(protocols: Vec<ProtocolSpec>) -> Self {
-        Reference { sections: list_sections(&protocols), protocols }
+        Reference {
+            sections: list_sections(&protocols),
+            protocols,
+        }
     }
 
     pub fn protocols(&self) -> &[ProtocolSpec] {
@@ -40,8 +46,13 @@ impl Reference {
     }
 
     fn list_node_roles(&self) -> Vec<&'static str> {
-        let keys = self.protocols.iter().flat_map(|protocol| protocol.section.keys);
-        keys.filter(|key| key.kind.is_role()).map(|key| key.name).collect()
+        let keys = self
+            .protocols
+            .iter()
+            .flat_map(|protocol| protocol.section.keys);
+        keys.filter(|key| key.kind.is_role())
+            .map(|key| key.name)
+            .collect()
     }
 
     pub fn protocol(&self, name: &str) -> Option<&ProtocolSpec> {
@@ -56,7 +67,10 @@ impl Reference {
     }
 
     fn list_valid_names(&self, of: ScenarioItem) -> Vec<&'static str> {
-        self.list_allowed_values_with_docs(of).into_iter().map(|(name, _)| name).collect()
+        self.list_allowed_values_with_docs(of)
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect()
     }
 
     fn list_keys_of_random_faults(&self) -> impl Iterator<Item = (&ScenarioSection, &'static Key)> {
@@ -66,19 +80,33 @@ impl Reference {
             let name = entry.section.name;
             !excluded.contains(&name) && !name.contains('.') && self.protocol(name).is_none()
         });
-        let keys = sections.flat_map(|entry| entry.section.keys.iter().map(move |key| (entry, key)));
+        let keys =
+            sections.flat_map(|entry| entry.section.keys.iter().map(move |key| (entry, key)));
         keys.filter(|(_, key)| key.kind == KeyKind::Probability)
     }
 
-    fn list_matching_protocols(&self, condition: impl Fn(&ProtocolSpec) -> bool) -> Vec<&'static str> {
-        self.protocols.iter().filter(|protocol| condition(protocol)).map(|protocol| protocol.name).collect()
+    fn list_matching_protocols(
+        &self,
+        condition: impl Fn(&ProtocolSpec) -> bool,
+    ) -> Vec<&'static str> {
+        self.protocols
+            .iter()
+            .filter(|protocol| condition(protocol))
+            .map(|protocol| protocol.name)
+            .collect()
     }
 
     /// Returns each critical moment once, even if several protocols report it.
     fn list_moments(&self) -> Vec<&'static Moment> {
         let mut seen = BTreeSet::new();
-        let moments = self.protocols.iter().flat_map(ProtocolSpec::list_moments).chain([&Moment::FORK]);
-        moments.filter(|moment| seen.insert((moment.name, moment.doc))).collect()
+        let moments = self
+            .protocols
+            .iter()
+            .flat_map(ProtocolSpec::list_moments)
+            .chain([&Moment::FORK]);
+        moments
+            .filter(|moment| seen.insert((moment.name, moment.doc)))
+            .collect()
     }
 
     pub fn list_topics(&self) -> Vec<Topic<'_>> {
@@ -94,10 +122,21 @@ impl Reference {
         let mut checks = BTreeSet::new();
         for protocol in &self.protocols {
             topics.extend(protocol.bugs.iter().map(|bug| Topic::Bug(protocol, bug)));
-            let new_checks = list_protocol_checks(protocol).filter(|check| checks.insert(check.name));
+            let new_checks =
+                list_protocol_checks(protocol).filter(|check| checks.insert(check.name));
             topics.extend(new_checks.map(Topic::Check));
-            topics.extend(protocol.message_kinds.iter().map(|kind| Topic::Message(protocol, kind)));
-            topics.extend(protocol.admin_commands.iter().map(|command| Topic::Command(protocol, command)));
+            topics.extend(
+                protocol
+                    .message_kinds
+                    .iter()
+                    .map(|kind| Topic::Message(protocol, kind)),
+            );
+            topics.extend(
+                protocol
+                    .admin_commands
+                    .iter()
+                    .map(|command| Topic::Command(protocol, command)),
+            );
         }
         topics.extend(self.list_moments().into_iter().map(Topic::Moment));
         // If a consistency level and a check have the same name, one help topic explains both.
@@ -108,10 +147,14 @@ impl Reference {
         topics.extend(ModelName::ALL.map(Topic::Model));
         topics.extend(Target::DESCRIPTIONS.map(|(target, meaning)| Topic::Target(target, meaning)));
         // A constant latency such as `"1ms"` contains no name of a distribution.
-        topics.extend(explain::DISTRIBUTIONS.iter().filter_map(|&(syntax, meaning)| {
-            let name = syntax.strip_prefix("{ ")?.split(' ').next()?;
-            Some(Topic::Distribution(name, syntax, meaning))
-        }));
+        topics.extend(
+            explain::DISTRIBUTIONS
+                .iter()
+                .filter_map(|&(syntax, meaning)| {
+                    let name = syntax.strip_prefix("{ ")?.split(' ').next()?;
+                    Some(Topic::Distribution(name, syntax, meaning))
+                }),
+        );
         topics.extend(PRESETS.iter().map(Topic::Preset));
         topics
     }
@@ -121,8 +164,13 @@ impl Reference {
         let query = query.trim().trim_matches(['[', ']', '"', '`']).trim();
         // The topic `role` explains all targets such as `role:server/leader`.
         let query = query.split(':').next().unwrap_or_default();
-        let is_index = |part: &&str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-        let query = query.split('.').filter(|part| !is_index(part)).collect::<Vec<_>>().join(".");
+        let is_index =
+            |part: &&str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+        let query = query
+            .split('.')
+            .filter(|part| !is_index(part))
+            .collect::<Vec<_>>()
+            .join(".");
         // Reports print the counter `faults_skipped` as `faults skipped`.
         let counter = query.replace(' ', "_");
         let is_named = |term: &String| *term == query || *term == counter;
@@ -132,10 +180,19 @@ impl Reference {
     }
 
     fn list_all_topics(&self) -> Vec<Topic<'_>> {
-        let rows = output_names::list_output_name_rows().into_iter().map(Topic::OutputNames);
+        let rows = output_names::list_output_name_rows()
+            .into_iter()
+            .map(Topic::OutputNames);
         // `list_topics` already contains the counters of faults, as observations for `[[expect]]`.
-        let counters = COUNTERS.iter().filter(|counter| !counter.is_fault).map(Topic::Counter);
-        self.list_topics().into_iter().chain(counters).chain(rows).collect()
+        let counters = COUNTERS
+            .iter()
+            .filter(|counter| !counter.is_fault)
+            .map(Topic::Counter);
+        self.list_topics()
+            .into_iter()
+            .chain(counters)
+            .chain(rows)
+            .collect()
     }
 
     pub fn find_similar_name(&self, query: &str) -> Option<String> {
@@ -148,10 +205,15 @@ impl Reference {
     /// Returns each name in the category, with its description.
     pub fn list_names_in_category(&self, list: NameCategory) -> Vec<(String, String)> {
         let item = |(name, doc): (&str, &str)| (name.to_owned(), doc.to_owned());
-        let list_names =
-            |of| -> Vec<_> { self.list_allowed_values_with_docs(of).into_iter().map(item).collect() };
+        let list_names = |of| -> Vec<_> {
+            self.list_allowed_values_with_docs(of)
+                .into_iter()
+                .map(item)
+                .collect()
+        };
         match list {
-            // The command `atropos list` finds the scenario files, which are not part of the reference.
+            // The command `atropos list` finds the scenario files, which are not part of the
+            // reference.
             NameCategory::Scenarios => Vec::new(),
             NameCategory::Protocols => list_names(ScenarioItem::Protocol),
             NameCategory::Bugs => list_names(ScenarioItem::Bug),
@@ -160,9 +222,14 @@ impl Reference {
                     let name = join_key_path(entry.section.name, key.name);
                     (name, format!("Scenario key for random faults. {}", key.doc))
                 });
-                list_names(ScenarioItem::Fault).into_iter().chain(random).collect()
+                list_names(ScenarioItem::Fault)
+                    .into_iter()
+                    .chain(random)
+                    .collect()
             }
-            NameCategory::Models => ModelName::ALL.map(|model| item((model.name(), model.doc()))).to_vec(),
+            NameCategory::Models => ModelName::ALL
+                .map(|model| item((model.name(), model.doc())))
+                .to_vec(),
             NameCategory::Levels => list_names(ScenarioItem::Level),
             NameCategory::Checks => list_names(ScenarioItem::Check),
         }
@@ -170,12 +237,20 @@ impl Reference {
 }
 
 fn join_key_path(section: &str, key: &str) -> String {
-    if section.is_empty() { key.to_owned() } else { format!("{section}.{key}") }
+    if section.is_empty() {
+        key.to_owned()
+    } else {
+        format!("{section}.{key}")
+    }
 }
 
 impl NameCategory {
     pub fn heading(self) -> &'static str {
-        if self == NameCategory::Faults { "faults" } else { self.name() }
+        if self == NameCategory::Faults {
+            "faults"
+        } else {
+            self.name()
+        }
     }
 }
 
@@ -233,15 +308,29 @@ impl Topic<'_> {
             Topic::Key(_, key) => names.push(key.name.to_owned()),
             Topic::Fault(kind) => names.push(format!("faults.{}", kind.name)),
             Topic::FaultKey(FaultKind { name: kind, .. }, Key { name: key, .. }) => {
-                names.extend([format!("{kind}.{key}"), format!("faults.{key}"), key.to_string()]);
+                names.extend([
+                    format!("{kind}.{key}"),
+                    format!("faults.{key}"),
+                    key.to_string(),
+                ]);
             }
             // The short name of `raft/vote-not-persisted` is `vote-not-persisted`.
-            Topic::Bug(_, bug) => names.extend(bug.name.split_once('/').map(|(_, bug)| bug.to_owned())),
-            Topic::Model(model) => names.extend(model.list_aliases().into_iter().map(str::to_owned)),
-            Topic::OutputNames(row) => {
-                names = parse_documentation_table_row(row).0.into_iter().map(str::to_owned).collect();
+            Topic::Bug(_, bug) => {
+                names.extend(bug.name.split_once('/').map(|(_, bug)| bug.to_owned()))
             }
-            Topic::Counter(counter) => names.extend(counter.names.iter().map(|&name| name.to_owned())),
+            Topic::Model(model) => {
+                names.extend(model.list_aliases().into_iter().map(str::to_owned))
+            }
+            Topic::OutputNames(row) => {
+                names = parse_documentation_table_row(row)
+                    .0
+                    .into_iter()
+                    .map(str::to_owned)
+                    .collect();
+            }
+            Topic::Counter(counter) => {
+                names.extend(counter.names.iter().map(|&name| name.to_owned()))
+            }
             // The explanation of the key `preset` includes all presets.
             Topic::Preset(_) => names.push("preset".to_owned()),
             _ => {}
@@ -251,7 +340,8 @@ impl Topic<'_> {
 }
 
 crate::base::keys::choices! {
-    /// The categories of names that `atropos list` prints, with their field names in the JSON output.
+    /// The categories of names that `atropos list` prints, with their field names in the JSON
+    /// output.
     pub enum NameCategory {
         /// Scenarios in the folder scenarios/ and those shipped with the program
         Scenarios = "scenarios",
@@ -263,7 +353,8 @@ crate::base::keys::choices! {
         Faults = "nemeses",
         /// Data types for `atropos check --model`
         Models = "models",
-        /// Consistency levels for the scenario key `levels`; most also work in `atropos check --level`
+        /// Consistency levels for the scenario key `levels`; most also work in
+        /// `atropos check --level`
         Levels = "levels",
         /// Checks of a run: consistency levels, invariants such as election-safety, and liveness
         Checks = "checks",

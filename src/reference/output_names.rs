@@ -8,23 +8,41 @@ const PAGES: [&str; 4] = [
 ];
 
 /// The beginnings of the tables in `docs/` that describe names in the output.
-const HEADINGS: [&str; 6] = ["| file |", "| field", "| column", "| measure |", "| kind |", "| text |"];
+const HEADINGS: [&str; 6] = [
+    "| file |",
+    "| field",
+    "| column",
+    "| measure |",
+    "| kind |",
+    "| text |",
+];
 
 /// Skips tables that do not describe the output, such as the table of consistency levels.
 pub(super) fn list_output_name_rows() -> Vec<&'static str> {
     let lines: Vec<&str> = PAGES.into_iter().flat_map(str::lines).collect();
     let tables = lines.split(|line| !line.starts_with('|'));
     let describes_output = |table: &&[&str]| {
-        table.first().is_some_and(|head| HEADINGS.iter().any(|heading| head.starts_with(*heading)))
+        table
+            .first()
+            .is_some_and(|head| HEADINGS.iter().any(|heading| head.starts_with(*heading)))
     };
-    let rows = tables.filter(describes_output).flat_map(|table| &table[2..]).copied();
-    rows.filter(|row| !parse_documentation_table_row(row).0.is_empty()).collect()
+    let rows = tables
+        .filter(describes_output)
+        .flat_map(|table| &table[2..])
+        .copied();
+    rows.filter(|row| !parse_documentation_table_row(row).0.is_empty())
+        .collect()
 }
 
 /// Splits a table row into the names in backquotes and the last cell, which describes the names.
-pub(super) fn parse_documentation_table_row(row: &'static str) -> (Vec<&'static str>, &'static str) {
+pub(super) fn parse_documentation_table_row(
+    row: &'static str,
+) -> (Vec<&'static str>, &'static str) {
     let (names, description) = row.trim_matches('|').rsplit_once(" | ").unwrap_or_default();
-    (names.split('`').skip(1).step_by(2).collect(), description.trim())
+    (
+        names.split('`').skip(1).step_by(2).collect(),
+        description.trim(),
+    )
 }
 
 /// Markdown writes a link as `[text](address)`.
@@ -44,7 +62,8 @@ mod tests {
 
     #[test]
     fn table_row_has_names_and_a_description() {
-        let row = "| `faults`: `misses` (`faults_skipped`) † | the [counters](#counters) of `faults` |";
+        let row =
+            "| `faults`: `misses` (`faults_skipped`) † | the [counters](#counters) of `faults` |";
         let (names, text) = parse_documentation_table_row(row);
         assert_eq!(names, ["faults", "misses", "faults_skipped"]);
         assert_eq!(remove_link_addresses(text), "the counters of `faults`");
@@ -57,7 +76,10 @@ mod tests {
             (vec!["ending"], "`passed` or `failed`")
         );
         let row = "| `process` | a number from 0, or a name | The client. |";
-        assert_eq!(parse_documentation_table_row(row), (vec!["process"], "The client."));
+        assert_eq!(
+            parse_documentation_table_row(row),
+            (vec!["process"], "The client.")
+        );
         assert_eq!(parse_documentation_table_row("| --- | --- |").0, [""; 0]);
     }
 
@@ -67,7 +89,15 @@ mod tests {
             .into_iter()
             .flat_map(|row| parse_documentation_table_row(row).0)
             .collect();
-        for name in ["results.json", "verdict", "seen", "outage", "settle", "k_least", "by_seed"] {
+        for name in [
+            "results.json",
+            "verdict",
+            "seen",
+            "outage",
+            "settle",
+            "k_least",
+            "by_seed",
+        ] {
             assert!(names.contains(&name), "{name}");
         }
         for name in ["linearizable", "drain", ":x", "edn", "--json"] {

@@ -1,7 +1,7 @@
 //! The JSON Schema of scenario files, for editors.
 //!
-//! The schema also accepts some invalid scenarios, because JSON Schema cannot compare two values. Editor
-//! extensions such as Taplo ignore keywords that are newer than draft-07.
+//! The schema also accepts some invalid scenarios, because JSON Schema cannot compare two values.
+//! Editor extensions such as Taplo ignore keywords that are newer than draft-07.
 
 use std::collections::BTreeSet;
 
@@ -29,21 +29,27 @@ impl Reference {
             let mut table = self.create_table_schema(entry);
             let roles = self.list_node_roles();
             if name == TOPOLOGY.name && !roles.is_empty() {
-                let places = |role: &str| (role.to_owned(), self.create_value_schema(KeyKind::Places));
+                let places =
+                    |role: &str| (role.to_owned(), self.create_value_schema(KeyKind::Places));
                 let places: SchemaProperties = roles.into_iter().map(places).collect();
                 table["properties"]["roles"] = create_strict_table_schema(&places);
             }
             if name.is_empty() {
                 properties.extend(self.create_key_schemas(entry.section.keys));
             } else if let Some((parent, name)) = name.rsplit_once('.') {
-                // The section `network` precedes `network.link`, so the schema of `network` already exists.
+                // The section `network` precedes `network.link`, so the schema of `network` already
+                // exists.
                 properties[parent]["properties"][name] = create_section_schema(entry, table);
             } else {
                 properties.insert(name.to_owned(), create_section_schema(entry, table));
             }
         }
-        let alternatives = ["protocol", "extends", CONTESTANT.name].map(|key| json!({ "required": [key] }));
-        let conditions = self.protocols.iter().map(|protocol| self.create_protocol_schema(protocol));
+        let alternatives =
+            ["protocol", "extends", CONTESTANT.name].map(|key| json!({ "required": [key] }));
+        let conditions = self
+            .protocols
+            .iter()
+            .map(|protocol| self.create_protocol_schema(protocol));
         json!({
             "$schema": "http://json-schema.org/draft-07/schema#",
             "title": "A scenario of atropos",
@@ -61,7 +67,8 @@ impl Reference {
         match entry.section.name {
             name if name == FAULTS.name => self.create_fault_schema(),
             name if name == EXPECT.name => self.create_expectation_schema(),
-            // A `[[contestant]]` table can contain all keys and sections of a scenario except `SHARED`.
+            // A `[[contestant]]` table can contain all keys and sections of a scenario except
+            // `SHARED`.
             name if name == CONTESTANT.name => {
                 let mut properties = self.create_key_schemas(entry.section.keys);
                 properties.extend(SHARED.map(|key| (key.to_owned(), Value::Bool(false))));
@@ -86,7 +93,9 @@ impl Reference {
     }
 
     fn create_key_schemas<'k>(&self, keys: impl IntoIterator<Item = &'k Key>) -> SchemaProperties {
-        keys.into_iter().map(|key| (key.name.to_owned(), self.create_key_schema(key))).collect()
+        keys.into_iter()
+            .map(|key| (key.name.to_owned(), self.create_key_schema(key)))
+            .collect()
     }
 
     fn create_key_schema(&self, key: &Key) -> Value {
@@ -107,14 +116,23 @@ impl Reference {
         let mut properties = SchemaProperties::new();
         for entry in &self.sections {
             let name = entry.section.name;
-            if self.protocol(name).is_some_and(|other| other.name != protocol.name) {
+            if self
+                .protocol(name)
+                .is_some_and(|other| other.name != protocol.name)
+            {
                 properties.insert(name.to_owned(), Value::Bool(false));
                 continue;
             }
-            let fault_keys = if name == FAULTS.name { collect_fault_keys() } else { Vec::new() };
+            let fault_keys = if name == FAULTS.name {
+                collect_fault_keys()
+            } else {
+                Vec::new()
+            };
             let keys = entry.section.keys.iter().chain(fault_keys);
             let schema = |key: &Key| create_protocol_value_schema(protocol, key.kind);
-            let own: Map<_, _> = keys.filter_map(|key| Some((key.name.to_owned(), schema(key)?))).collect();
+            let own: Map<_, _> = keys
+                .filter_map(|key| Some((key.name.to_owned(), schema(key)?)))
+                .collect();
             if name.is_empty() {
                 properties.extend(own);
             } else if !own.is_empty() {
@@ -126,7 +144,8 @@ impl Reference {
                 properties.insert(name.to_owned(), schema);
             }
         }
-        let selects_protocol = json!({ "protocol": { "const": protocol.name }, CONTESTANT.name: false });
+        let selects_protocol =
+            json!({ "protocol": { "const": protocol.name }, CONTESTANT.name: false });
         let condition = json!({ "properties": selects_protocol, "required": ["protocol"] });
         json!({ "if": condition, "then": { "properties": properties } })
     }
@@ -135,21 +154,36 @@ impl Reference {
     fn create_fault_schema(&self) -> Value {
         let mut properties = self.create_key_schemas(FAULTS.keys);
         for key in collect_fault_keys() {
-            // If the type of a key depends on the kind of fault, `create_fault_kind_schema` defines the type.
-            let schema = if key_type_depends_on_fault(key) { json!({}) } else { self.create_key_schema(key) };
+            // If the type of a key depends on the kind of fault, `create_fault_kind_schema` defines
+            // the type.
+            let schema = if key_type_depends_on_fault(key) {
+                json!({})
+            } else {
+                self.create_key_schema(key)
+            };
             properties.insert(key.name.to_owned(), schema);
         }
         let mut table = create_strict_table_schema(&properties);
         table["required"] = json!([FAULTS.keys[0].name]);
-        table["allOf"] =
-            list_schedulable_fault_kinds().map(|kind| self.create_fault_kind_schema(kind)).collect();
+        table["allOf"] = list_schedulable_fault_kinds()
+            .map(|kind| self.create_fault_kind_schema(kind))
+            .collect();
         table
     }
 
     fn create_fault_kind_schema(&self, kind: &FaultKind) -> Value {
-        let names: Vec<&str> = FAULTS.keys.iter().chain(kind.keys).map(|key| key.name).collect();
+        let names: Vec<&str> = FAULTS
+            .keys
+            .iter()
+            .chain(kind.keys)
+            .map(|key| key.name)
+            .collect();
         let mut then = json!({ "propertyNames": { "enum": names } });
-        let own = self.create_key_schemas(kind.keys.iter().filter(|key| key_type_depends_on_fault(key)));
+        let own = self.create_key_schemas(
+            kind.keys
+                .iter()
+                .filter(|key| key_type_depends_on_fault(key)),
+        );
         if !own.is_empty() {
             then["properties"] = own.into();
         }
@@ -157,11 +191,16 @@ impl Reference {
             [] | [[]] => {}
             [only] => then["required"] = json!(only),
             all => {
-                then["oneOf"] = all.iter().map(|form| create_schema_for_exclusive_keys(form, all)).collect();
+                then["oneOf"] = all
+                    .iter()
+                    .map(|form| create_schema_for_exclusive_keys(form, all))
+                    .collect();
             }
         }
         if !kind.is_time_optional {
-            then["anyOf"] = ["at", "every", "when"].map(|key| json!({ "required": [key] })).into();
+            then["anyOf"] = ["at", "every", "when"]
+                .map(|key| json!({ "required": [key] }))
+                .into();
         }
         let key = FAULTS.keys[0].name;
         json!({ "if": { "properties": { key: { "const": kind.name } }, "required": [key] }, "then": then })
@@ -172,8 +211,14 @@ impl Reference {
         let count = json!({ "type": "integer", "minimum": 1, "maximum": MAX_NODES - 1 });
         let random = json!({ "type": "object", "properties": { "random": count }, "required": ["random"],
             "additionalProperties": false });
-        let [node, nodes] = [KeyKind::Node, KeyKind::Nodes].map(|kind| self.create_value_schema(kind));
-        let mut targets = vec![json!({ "enum": Target::WORDS }), node.clone(), nodes, random];
+        let [node, nodes] =
+            [KeyKind::Node, KeyKind::Nodes].map(|kind| self.create_value_schema(kind));
+        let mut targets = vec![
+            json!({ "enum": Target::WORDS }),
+            node.clone(),
+            nodes,
+            random,
+        ];
         let mut groups = format!("({}):{PLACE_PATTERN}", Target::PLACES.join("|"));
         if !roles.is_empty() {
             let roles = format!("role:({})", roles.join("|"));
@@ -193,16 +238,21 @@ impl Reference {
 
     /// The schema accepts the messages, bugs and commands of all protocols.
     fn create_value_schema(&self, kind: KeyKind) -> Value {
-        let integer = |min: u64, max: u64| json!({ "type": "integer", "minimum": min, "maximum": max });
+        let integer =
+            |min: u64, max: u64| json!({ "type": "integer", "minimum": min, "maximum": max });
         match kind {
             KeyKind::Duration { min, max } => create_duration_schema(min, max),
             // Editors cannot represent the maximum of `u64`, so the schema has no maximum.
-            KeyKind::Count { min, max: u64::MAX, .. } => json!({ "type": "integer", "minimum": min }),
+            KeyKind::Count {
+                min, max: u64::MAX, ..
+            } => json!({ "type": "integer", "minimum": min }),
             KeyKind::Count { min, max, .. } => integer(min, max),
             KeyKind::NodesOfOptionalRole => integer(0, MAX_NODES.into()),
             KeyKind::NodesOfRole => integer(1, MAX_NODES.into()),
             KeyKind::Probability => json!({ "type": "number", "minimum": 0, "maximum": 1 }),
-            KeyKind::Float { min, max } => json!({ "type": "number", "minimum": min, "maximum": max }),
+            KeyKind::Float { min, max } => {
+                json!({ "type": "number", "minimum": min, "maximum": max })
+            }
             KeyKind::Bool => json!({ "type": "boolean" }),
             KeyKind::Text => json!({ "type": "string" }),
             KeyKind::File => json!({ "type": "string", "minLength": 1 }),
@@ -211,14 +261,19 @@ impl Reference {
             } }),
             KeyKind::Contestants => create_unique_list_schema(&json!({ "type": "string" }), 1),
             KeyKind::Choice(valid_names) => json!({ "enum": valid_names }),
-            KeyKind::Name(ScenarioItem::Command) => {
-                create_command_schema(self.protocols.iter().flat_map(|protocol| protocol.admin_commands))
-            }
+            KeyKind::Name(ScenarioItem::Command) => create_command_schema(
+                self.protocols
+                    .iter()
+                    .flat_map(|protocol| protocol.admin_commands),
+            ),
             KeyKind::Name(of) => create_name_schema(&self.list_allowed_values_with_docs(of)),
             KeyKind::Names(of) => {
                 // The scenario reader rejects an empty list of consistency levels or measurements.
                 let min = usize::from(matches!(of, ScenarioItem::Level | ScenarioItem::Measure));
-                create_unique_list_schema(&create_name_schema(&self.list_allowed_values_with_docs(of)), min)
+                create_unique_list_schema(
+                    &create_name_schema(&self.list_allowed_values_with_docs(of)),
+                    min,
+                )
             }
             KeyKind::Seed => json!({ "anyOf": [
                 integer(0, u64::MAX),
@@ -227,17 +282,23 @@ impl Reference {
             // In draft-07, editors ignore keywords beside `$ref`, but not beside `allOf`.
             KeyKind::Latency => json!({ "allOf": [{ "$ref": "#/definitions/latency" }] }),
             KeyKind::DurationOrLatency { min, max } => {
-                let latency = json!({ "allOf": [{ "$ref": "#/definitions/latency" }, { "type": "object" }] });
+                let latency =
+                    json!({ "allOf": [{ "$ref": "#/definitions/latency" }, { "type": "object" }] });
                 json!({ "anyOf": [create_duration_schema(min, max), latency] })
             }
-            KeyKind::Quota => json!({ "anyOf": [integer(0, MAX_NODES.into()), { "enum": ["minority"] }] }),
+            KeyKind::Quota => {
+                json!({ "anyOf": [integer(0, MAX_NODES.into()), { "enum": ["minority"] }] })
+            }
             KeyKind::Target => json!({ "allOf": [{ "$ref": "#/definitions/target" }] }),
-            KeyKind::TargetPair => json!({ "type": "array", "minItems": 2, "maxItems": 2, "items": {
+            KeyKind::TargetPair => {
+                json!({ "type": "array", "minItems": 2, "maxItems": 2, "items": {
                 "$ref": "#/definitions/target",
-            } }),
+            } })
+            }
             KeyKind::ProtocolSettings => json!({ "type": "object" }),
             KeyKind::MomentCondition => {
-                let mut table = create_strict_table_schema(&self.create_key_schemas(MOMENT_CONDITION));
+                let mut table =
+                    create_strict_table_schema(&self.create_key_schemas(MOMENT_CONDITION));
                 table["required"] = json!(["moment"]);
                 json!({ "anyOf": [self.create_value_schema(KeyKind::Name(ScenarioItem::Moment)), table] })
             }
@@ -247,7 +308,9 @@ impl Reference {
             KeyKind::OverlappingNodeGroups => {
                 json!({ "type": "array", "items": self.create_value_schema(KeyKind::Nodes), "minItems": 2 })
             }
-            KeyKind::NodeGroups => create_unique_list_schema(&self.create_value_schema(KeyKind::Nodes), 2),
+            KeyKind::NodeGroups => {
+                create_unique_list_schema(&self.create_value_schema(KeyKind::Nodes), 2)
+            }
         }
     }
 }
@@ -269,7 +332,9 @@ fn create_strict_table_schema(properties: &impl Serialize) -> Value {
 }
 
 fn collect_fault_keys() -> Vec<&'static Key> {
-    let mut keys: Vec<&Key> = list_schedulable_fault_kinds().flat_map(|kind| kind.keys).collect();
+    let mut keys: Vec<&Key> = list_schedulable_fault_kinds()
+        .flat_map(|kind| kind.keys)
+        .collect();
     keys.sort_by_key(|key| key.name);
     keys.dedup_by_key(|key| key.name);
     keys
@@ -282,8 +347,14 @@ fn key_type_depends_on_fault(key: &Key) -> bool {
 
 /// Some keys of a fault exclude each other, such as `fast` and `slow` of `drift_clock`.
 fn create_schema_for_exclusive_keys(form: &[&str], all: &[&[&str]]) -> Value {
-    let others = all.iter().copied().flatten().filter(|key| !form.contains(key));
-    let rejected: SchemaProperties = others.map(|key| ((*key).to_owned(), Value::Bool(false))).collect();
+    let others = all
+        .iter()
+        .copied()
+        .flatten()
+        .filter(|key| !form.contains(key));
+    let rejected: SchemaProperties = others
+        .map(|key| ((*key).to_owned(), Value::Bool(false)))
+        .collect();
     json!({ "required": form, "properties": rejected })
 }
 
@@ -291,7 +362,9 @@ fn create_schema_for_exclusive_keys(form: &[&str], all: &[&[&str]]) -> Value {
 const PLACE_PATTERN: &str = "[^/\\s\"'`:,]+(/[^/\\s\"'`:,]+){0,2}";
 
 fn create_protocol_value_schema(protocol: &ProtocolSpec, kind: KeyKind) -> Option<Value> {
-    let (KeyKind::Name(of) | KeyKind::Names(of)) = kind else { return None };
+    let (KeyKind::Name(of) | KeyKind::Names(of)) = kind else {
+        return None;
+    };
     let valid_names = list_valid_names(of, std::slice::from_ref(protocol));
     let names: Vec<(&str, &str)> = valid_names.into_iter().map(|name| (name, "")).collect();
     is_name_protocol_specific(of).then(|| match kind {
@@ -320,7 +393,10 @@ fn create_unique_list_schema(item: &Value, min: usize) -> Value {
 }
 
 fn create_command_schema<'c>(commands: impl IntoIterator<Item = &'c AdminCommand>) -> Value {
-    let mut patterns: Vec<String> = commands.into_iter().map(AdminCommand::command_regex).collect();
+    let mut patterns: Vec<String> = commands
+        .into_iter()
+        .map(AdminCommand::command_regex)
+        .collect();
     let mut seen = BTreeSet::new();
     patterns.retain(|pattern| seen.insert(pattern.clone()));
     if patterns.is_empty() {
@@ -333,7 +409,8 @@ fn create_latency_schema() -> Value {
     let duration = json!({ "$ref": "#/definitions/delay" });
     let shape = json!({ "type": "number", "exclusiveMinimum": 0, "maximum": MAX_LATENCY_SHAPE });
     let parameters = |first: &str, second: &str, second_schema: &Value| {
-        let mut table = create_strict_table_schema(&json!({ first: duration, second: second_schema }));
+        let mut table =
+            create_strict_table_schema(&json!({ first: duration, second: second_schema }));
         table["required"] = json!([first, second]);
         table
     };
@@ -349,7 +426,8 @@ fn create_latency_schema() -> Value {
     json!({ "anyOf": [duration, distribution] })
 }
 
-/// A regular expression cannot compare values, so the schema also accepts some durations outside the range.
+/// A regular expression cannot compare values, so the schema also accepts some durations outside
+/// the range.
 fn create_duration_schema(min: SimDuration, max: SimDuration) -> Value {
     let part = |(name, unit_ns): &(&str, u64)| {
         let whole = match max.as_ns() / unit_ns {
@@ -364,7 +442,8 @@ fn create_duration_schema(min: SimDuration, max: SimDuration) -> Value {
         format!("{whole}(\\.{fraction})?\\s*{name}")
     };
     let parts: Vec<String> = DURATION_UNITS.iter().map(part).collect();
-    let mut schema = json!({ "type": "string", "pattern": format!("^\\s*(({})\\s*)+$", parts.join("|")) });
+    let mut schema =
+        json!({ "type": "string", "pattern": format!("^\\s*(({})\\s*)+$", parts.join("|")) });
     if min > SimDuration::ZERO {
         schema["allOf"] = json!([{ "pattern": "[1-9]" }]);
     }

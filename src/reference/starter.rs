@@ -25,22 +25,45 @@ const EASY_BUGS: [&str; 8] = [
 impl Reference {
     pub fn format_starter_scenario(&self, protocol: &ProtocolSpec) -> String {
         let ProtocolSpec { name, section, .. } = protocol;
-        let roles: Vec<&Key> = section.keys.iter().filter(|key| key.kind == KeyKind::NodesOfRole).collect();
+        let roles: Vec<&Key> = section
+            .keys
+            .iter()
+            .filter(|key| key.kind == KeyKind::NodesOfRole)
+            .collect();
         // If a protocol has several roles, the node counts of the roles replace the key `nodes`.
-        let nodes = self.sections[0].section.keys.iter().find(|key| key.name == "nodes" && roles.is_empty());
-        let nodes = nodes.map_or(String::new(), |key| format!("nodes = {}", key.default.unwrap_or_default()));
+        let nodes = self.sections[0]
+            .section
+            .keys
+            .iter()
+            .find(|key| key.name == "nodes" && roles.is_empty());
+        let nodes = nodes.map_or(String::new(), |key| {
+            format!("nodes = {}", key.default.unwrap_or_default())
+        });
         let mut text = format!(
-            "# `atropos explain KEY` describes a key. `atropos new {name} --full -o -` prints all keys with their defaults.\n\
+            "# `atropos explain KEY` describes a key. `atropos new {name} --full -o -` prints \
+             all keys with their defaults.\n\
              description = \"Clients use {name} during a crash and a partition.\"\n\
-             protocol = \"{name}\"\nseed = 1\nduration = \"30s\"\n{nodes}\n"
+             protocol = \"{name}\"\n\
+             seed = 1\n\
+             duration = \"30s\"\n\
+             {nodes}\n"
         );
-        let easy = protocol.bugs.iter().find(|bug| EASY_BUGS.contains(&bug.name));
+        let easy = protocol
+            .bugs
+            .iter()
+            .find(|bug| EASY_BUGS.contains(&bug.name));
         if let Some(bug) = easy.or(protocol.bugs.first()) {
-            text += "# A planted bug, which the checks must find. `atropos list bugs` prints them all.\n";
+            text += "# A planted bug, which the checks must find. `atropos list bugs` prints them \
+                 all.\n";
             text += &format!("#bugs = [\"{}\"]\n", bug.name);
         }
-        text += "\n[network]\nlatency = { uniform = [\"1ms\", \"5ms\"] }\nloss = 0.001\n\n[clients]\n";
-        text += if easy.is_some() { "" } else { "# Your own clients can ignore some of these keys.\n" };
+        text +=
+            "\n[network]\nlatency = { uniform = [\"1ms\", \"5ms\"] }\nloss = 0.001\n\n[clients]\n";
+        text += if easy.is_some() {
+            ""
+        } else {
+            "# Your own clients can ignore some of these keys.\n"
+        };
         text += "count = 4\nkeys = 3\nthink = \"10ms\"\n";
         if !roles.is_empty() {
             let lines = self.format_example_lines(name, roles.iter().copied());
@@ -48,31 +71,54 @@ impl Reference {
         }
         let format_target = |role: &Key, target: &str| format!("\"role:{}/{target}\"", role.name);
         let (crashed, isolated) = match roles[..] {
-            [first, .., last] => (format_target(last, "leader"), format_target(first, "random")),
+            [first, .., last] => (
+                format_target(last, "leader"),
+                format_target(first, "random"),
+            ),
             _ => ("0".to_owned(), "1".to_owned()),
         };
         for (fault, lines) in [
-            ("crash", format!("target = {crashed}\nat = \"5s\"\nfor = \"3s\"\n")),
-            ("partition", format!("isolate = {isolated}\nat = \"12s\"\nfor = \"3s\"\n")),
+            (
+                "crash",
+                format!("target = {crashed}\nat = \"5s\"\nfor = \"3s\"\n"),
+            ),
+            (
+                "partition",
+                format!("isolate = {isolated}\nat = \"12s\"\nfor = \"3s\"\n"),
+            ),
         ] {
             if protocol.survives.contains(&fault) {
                 text += &format!("\n[[faults]]\nkind = \"{fault}\"\n{lines}");
             }
         }
         // Without moves, a scenario would not test what distinguishes a service with shards.
-        if protocol.admin_commands.iter().any(|command| command.name == "move") {
-            text += "\n[[faults]]\nkind = \"admin\"\ncommand = \"move\"\ntarget = \"leader\"\nevery = \"1s\"\nuntil = \"15s\"\n";
+        if protocol
+            .admin_commands
+            .iter()
+            .any(|command| command.name == "move")
+        {
+            text += "\n\
+                 [[faults]]\n\
+                 kind = \"admin\"\n\
+                 command = \"move\"\n\
+                 target = \"leader\"\n\
+                 every = \"1s\"\n\
+                 until = \"15s\"\n";
         }
         text
     }
 
     pub fn format_scenario_with_all_keys(&self, protocol: &ProtocolSpec) -> String {
         let mut text = format!(
-            "# A scenario of {}. {}\n#\n\
-             # Lines that begin with # and no space can be uncommented as they are. They show the default if there\n\
+            "# A scenario of {}. {}\n\
+             #\n\
+             # Lines that begin with # and no space can be uncommented as they are. They show \
+             the default if there\n\
              # is one. `atropos explain NAME` describes a name.\n\
-             # To let an editor check and complete this file, run `atropos schema > scenario.schema.json` and\n\
-             # add the first line   #:schema ./scenario.schema.json\n\n",
+             # To let an editor check and complete this file, run `atropos schema > \
+             scenario.schema.json` and\n\
+             # add the first line   #:schema ./scenario.schema.json\n\
+             \n",
             protocol.name, protocol.doc,
         );
         for entry in &self.sections {
@@ -81,7 +127,12 @@ impl Reference {
                 _ if name == FAULTS.name => self.format_faults_as_toml(protocol),
                 _ if name == EXPECT.name => self.format_expect_section(protocol),
                 _ if name == CONTESTANT.name => self.format_contestant_section(entry, protocol),
-                _ if self.protocol(name).is_some_and(|other| other.name != protocol.name) => continue,
+                _ if self
+                    .protocol(name)
+                    .is_some_and(|other| other.name != protocol.name) =>
+                {
+                    continue;
+                }
                 _ => self.format_scenario_section(entry, protocol),
             };
         }
@@ -93,7 +144,12 @@ impl Reference {
         let is_topology = name.starts_with(TOPOLOGY.name);
         let (comment, header) = (format_toml_comment(doc), entry.header());
         // If every role has a default size, the sum of the sizes is the number of nodes.
-        let roles: Vec<&Key> = protocol.section.keys.iter().filter(|key| key.kind.is_role()).collect();
+        let roles: Vec<&Key> = protocol
+            .section
+            .keys
+            .iter()
+            .filter(|key| key.kind.is_role())
+            .collect();
         let has_fixed_roles = !roles.is_empty() && roles.iter().all(|role| role.default.is_some());
         let mut text = match entry.repeats {
             _ if name.is_empty() => String::new(),
@@ -116,7 +172,9 @@ impl Reference {
                 "extends" => format_toml_comment(&example),
                 // A scenario cannot set both `clients.rate` and `clients.think`.
                 // The keys `clients.arrivals` and `clients.in_flight` require `clients.rate`.
-                "clients.rate" | "clients.arrivals" | "clients.in_flight" => format_toml_comment(&default),
+                "clients.rate" | "clients.arrivals" | "clients.in_flight" => {
+                    format_toml_comment(&default)
+                }
                 // A scenario cannot set both `clients.balance` and `clients.ask`.
                 "clients.balance" | "clients.balance_decay" => format_toml_comment(&example),
                 // The key `sharded.max_queue` requires `sharded.request_time`.
@@ -134,42 +192,82 @@ impl Reference {
     }
 
     /// A new file describes a single scenario, so the table `[[contestant]]` is commented out.
-    fn format_contestant_section(&self, entry: &ScenarioSection, protocol: &ProtocolSpec) -> String {
+    fn format_contestant_section(
+        &self,
+        entry: &ScenarioSection,
+        protocol: &ProtocolSpec,
+    ) -> String {
         let Section { name, doc, keys } = entry.section;
-        let keys: String =
-            keys.iter().map(|key| format!("# {}\n", self.format_example_line(name, key))).collect();
+        let keys: String = keys
+            .iter()
+            .map(|key| format!("# {}\n", self.format_example_line(name, key)))
+            .collect();
         let (comment, header) = (format_toml_comment(doc), entry.header());
-        format!("{comment}#\n# {header}\n# protocol = \"{}\"\n{keys}\n", protocol.name)
+        format!(
+            "{comment}#\n# {header}\n# protocol = \"{}\"\n{keys}\n",
+            protocol.name
+        )
     }
 
     fn format_faults_as_toml(&self, protocol: &ProtocolSpec) -> String {
         let mut text = format_toml_comment(FAULTS.doc);
         text.extend(FAULTS.keys[1..].iter().map(format_key_comment));
         let is_tolerated = |kind: &&FaultKind| protocol.survives.contains(&kind.name);
-        let first = list_schedulable_fault_kinds().find(is_tolerated).map(|kind| kind.name);
+        let first = list_schedulable_fault_kinds()
+            .find(is_tolerated)
+            .map(|kind| kind.name);
         let has_commands = !protocol.admin_commands.is_empty();
-        let is_valid = |kind: &&FaultKind| has_commands || kind.keys.iter().all(|key| key.name != "command");
+        let is_valid =
+            |kind: &&FaultKind| has_commands || kind.keys.iter().all(|key| key.name != "command");
         for kind in list_schedulable_fault_kinds().filter(is_valid) {
             let is_enabled = Some(kind.name) == first;
-            text += &format!("\n{}", format_toml_comment(&format!("{}: {}", kind.name, kind.doc)));
+            text += &format!(
+                "\n{}",
+                format_toml_comment(&format!("{}: {}", kind.name, kind.doc))
+            );
             text += &self.format_fault_as_toml(kind, is_enabled, protocol);
         }
         text + "\n"
     }
 
-    fn format_fault_as_toml(&self, kind: &FaultKind, is_enabled: bool, protocol: &ProtocolSpec) -> String {
+    fn format_fault_as_toml(
+        &self,
+        kind: &FaultKind,
+        is_enabled: bool,
+        protocol: &ProtocolSpec,
+    ) -> String {
         let form = kind.forms.first().copied().unwrap_or_default();
-        let others: Vec<&str> = kind.forms.concat().into_iter().filter(|key| !form.contains(key)).collect();
-        let mut lines: Vec<_> = self.create_fault_example(kind, "every").lines().map(str::to_owned).collect();
+        let others: Vec<&str> = kind
+            .forms
+            .concat()
+            .into_iter()
+            .filter(|key| !form.contains(key))
+            .collect();
+        let mut lines: Vec<_> = self
+            .create_fault_example(kind, "every")
+            .lines()
+            .map(str::to_owned)
+            .collect();
         let section = join_key_path(FAULTS.name, kind.name);
-        for key in kind.keys.iter().filter(|key| !form.contains(&key.name) && !others.contains(&key.name)) {
-            lines.push(format_key_default(key, &self.format_example_line(&section, key)));
+        for key in kind
+            .keys
+            .iter()
+            .filter(|key| !form.contains(&key.name) && !others.contains(&key.name))
+        {
+            lines.push(format_key_default(
+                key,
+                &self.format_example_line(&section, key),
+            ));
         }
         let mut text = String::new();
         for line in lines {
             let name = line.split(" = ").next().unwrap_or_default().to_owned();
             // Messages and admin commands of other protocols would be invalid in the new scenario.
-            let line = match (name.as_str(), protocol.message_kinds, protocol.admin_commands) {
+            let line = match (
+                name.as_str(),
+                protocol.message_kinds,
+                protocol.admin_commands,
+            ) {
                 ("message", [kind, ..], _) => format!("message = \"{kind}\""),
                 ("message", [], _) => continue,
                 ("command", _, [command, ..]) => format!("command = \"{}\"", command.name),
@@ -190,17 +288,30 @@ impl Reference {
         let mut text = format_toml_comment(EXPECT.doc);
         text.extend(EXPECT.keys.iter().map(format_key_comment));
         let lines = protocol.checks.first().map_or(String::new(), |check| {
-            format!("[[expect]]\nverdict = \"valid\"\ncheck = \"{}\"\n", check.name)
+            format!(
+                "[[expect]]\nverdict = \"valid\"\ncheck = \"{}\"\n",
+                check.name
+            )
         });
         let sometimes = EXPECT.keys.iter().filter(|key| key.name == "sometimes");
-        let example = format!("[[expect]]\n{}", self.format_example_lines(EXPECT.name, sometimes));
-        text.extend(lines.lines().chain(example.lines()).map(|line| format!("#{line}\n")));
+        let example = format!(
+            "[[expect]]\n{}",
+            self.format_example_lines(EXPECT.name, sometimes)
+        );
+        text.extend(
+            lines
+                .lines()
+                .chain(example.lines())
+                .map(|line| format!("#{line}\n")),
+        );
         text + "\n"
     }
 }
 
 fn format_key_default(key: &Key, line: &str) -> String {
-    key.default.map_or(line.to_owned(), |default| format!("{} = {default}", key.name))
+    key.default.map_or(line.to_owned(), |default| {
+        format!("{} = {default}", key.name)
+    })
 }
 
 fn format_key_comment(key: &Key) -> String {
@@ -208,5 +319,8 @@ fn format_key_comment(key: &Key) -> String {
 }
 
 fn format_toml_comment(text: &str) -> String {
-    wrap_and_indent_paragraph(text, 0).lines().map(|line| format!("# {line}\n")).collect()
+    wrap_and_indent_paragraph(text, 0)
+        .lines()
+        .map(|line| format!("# {line}\n"))
+        .collect()
 }

@@ -24,12 +24,20 @@ struct Evidence {
 impl KvMachine {
     pub fn new(max_sessions: usize, has_digest: bool) -> Self {
         let sessions = ClientSessions::new(max_sessions, has_digest);
-        KvMachine { store: HashTable::new(), evidence: has_digest.then(Evidence::default), sessions }
+        KvMachine {
+            store: HashTable::new(),
+            evidence: has_digest.then(Evidence::default),
+            sessions,
+        }
     }
 
     /// Returns no response if the client has already sent a later command.
     pub fn apply(&mut self, command: &KvCommand) -> Option<KvResponse> {
-        let KvMachine { store, evidence, sessions } = self;
+        let KvMachine {
+            store,
+            evidence,
+            sessions,
+        } = self;
         sessions.apply_once(command, || execute(store, evidence, command.op))
     }
 
@@ -43,11 +51,18 @@ impl KvMachine {
     }
 
     pub fn values(&self, keys: u32) -> Vec<Value> {
-        (0..keys).map(|key| self.store.get(&key).map_or(Value::Nil, |&value| Value::Int(value))).collect()
+        (0..keys)
+            .map(|key| {
+                self.store
+                    .get(&key)
+                    .map_or(Value::Nil, |&value| Value::Int(value))
+            })
+            .collect()
     }
 
     pub fn digest(&self) -> u64 {
-        self.evidence.as_ref().map_or(0, |evidence| evidence.digest) ^ self.sessions.digest().rotate_left(32)
+        self.evidence.as_ref().map_or(0, |evidence| evidence.digest)
+            ^ self.sessions.digest().rotate_left(32)
     }
 
     /// Returns the writes that led to this state, or `None` if the machine has no digest.
@@ -106,12 +121,18 @@ fn execute(store: &mut HashTable<u32, i64>, evidence: &mut Option<Evidence>, op:
         KvOp::Read { key } => KvAnswer::Value(store.get(&key).copied()),
         KvOp::Cas { key, old, .. } if store.get(&key) != Some(&old) => KvAnswer::CasFailed,
         KvOp::Create { key, .. } if store.get(&key).is_some() => KvAnswer::CasFailed,
-        KvOp::Write { key, value } | KvOp::Cas { key, new: value, .. } | KvOp::Create { key, value } => {
+        KvOp::Write { key, value }
+        | KvOp::Cas {
+            key, new: value, ..
+        }
+        | KvOp::Create { key, value } => {
             let before = store.insert(key, value);
             if let Some(Evidence { digest, lineage }) = evidence {
                 lineage.add_write(key, value);
                 let before = before.map_or(0, |before| hash_key_value_pair(key, before));
-                *digest = digest.wrapping_sub(before).wrapping_add(hash_key_value_pair(key, value));
+                *digest = digest
+                    .wrapping_sub(before)
+                    .wrapping_add(hash_key_value_pair(key, value));
             }
             KvAnswer::Written
         }
@@ -176,7 +197,11 @@ struct ClientSession {
 
 impl ClientSessions {
     pub fn new(max_sessions: usize, has_digest: bool) -> Self {
-        ClientSessions { max_sessions, digest: has_digest.then_some(0), ..ClientSessions::default() }
+        ClientSessions {
+            max_sessions,
+            digest: has_digest.then_some(0),
+            ..ClientSessions::default()
+        }
     }
 
     pub fn open_session(&mut self) -> SessionId {
@@ -186,17 +211,34 @@ impl ClientSessions {
         self.opened += 1;
         self.uses += 1;
         let id = SessionId(self.opened);
-        let session = ClientSession { id, latest: 0, answer: KvAnswer::Written, last_use: self.uses };
-        self.digest = self.digest.map(|digest| digest.wrapping_add(session.digest()));
+        let session = ClientSession {
+            id,
+            latest: 0,
+            answer: KvAnswer::Written,
+            last_use: self.uses,
+        };
+        self.digest = self
+            .digest
+            .map(|digest| digest.wrapping_add(session.digest()));
         self.positions.insert(id, self.open.len() as u32);
         self.open.push(session);
         id
     }
 
     #[inline]
-    fn apply_once(&mut self, command: &KvCommand, execute: impl FnOnce() -> KvAnswer) -> Option<KvResponse> {
-        let KvCommand { session: id, sequence, .. } = *command;
-        let Some(&position) = self.positions.get(&id) else { return Some(KvResponse::SessionEnded) };
+    fn apply_once(
+        &mut self,
+        command: &KvCommand,
+        execute: impl FnOnce() -> KvAnswer,
+    ) -> Option<KvResponse> {
+        let KvCommand {
+            session: id,
+            sequence,
+            ..
+        } = *command;
+        let Some(&position) = self.positions.get(&id) else {
+            return Some(KvResponse::SessionEnded);
+        };
         let session = &mut self.open[position as usize];
         self.uses += 1;
         session.last_use = self.uses;
@@ -204,16 +246,22 @@ impl ClientSessions {
             let before = *session;
             (session.latest, session.answer) = (sequence, execute());
             if let Some(digest) = &mut self.digest {
-                *digest = digest.wrapping_sub(before.digest()).wrapping_add(session.digest());
+                *digest = digest
+                    .wrapping_sub(before.digest())
+                    .wrapping_add(session.digest());
             }
         }
         (sequence == session.latest).then_some(KvResponse::Done(session.answer))
     }
 
     pub fn end_least_recently_used_session(&mut self) {
-        let Some(position) = (0..self.open.len()).min_by_key(|i| self.open[*i].last_use) else { return };
+        let Some(position) = (0..self.open.len()).min_by_key(|i| self.open[*i].last_use) else {
+            return;
+        };
         let ended = self.open.swap_remove(position);
-        self.digest = self.digest.map(|digest| digest.wrapping_sub(ended.digest()));
+        self.digest = self
+            .digest
+            .map(|digest| digest.wrapping_sub(ended.digest()));
         self.positions.remove(&ended.id);
         if let Some(moved) = self.open.get(position) {
             self.positions.insert(moved.id, position as u32);
@@ -225,7 +273,9 @@ impl ClientSessions {
     }
 
     fn digest(&self) -> u64 {
-        self.digest.map_or(0, |digest| digest.wrapping_add(mix_bits(u64::from(self.opened))))
+        self.digest.map_or(0, |digest| {
+            digest.wrapping_add(mix_bits(u64::from(self.opened)))
+        })
     }
 }
 
@@ -272,7 +322,11 @@ mod tests {
     }
 
     fn new_command(session: SessionId, sequence: u32, op: KvOp) -> KvCommand {
-        KvCommand { session, sequence, op }
+        KvCommand {
+            session,
+            sequence,
+            op,
+        }
     }
 
     #[test]
@@ -280,11 +334,23 @@ mod tests {
         let mut machine = create_state_machine();
         let session = machine.sessions.open_session();
         let first = new_command(session, 1, KvOp::Write { key: 0, value: 10 });
-        let cas = new_command(session, 2, KvOp::Cas { key: 0, old: 10, new: 11 });
+        let cas = new_command(
+            session,
+            2,
+            KvOp::Cas {
+                key: 0,
+                old: 10,
+                new: 11,
+            },
+        );
         machine.apply(&first);
         let done = Some(KvResponse::Done(KvAnswer::Written));
         assert_eq!(machine.apply(&cas), done);
-        assert_eq!(machine.apply(&cas), done, "the same answer, although the value is no longer 10");
+        assert_eq!(
+            machine.apply(&cas),
+            done,
+            "the same answer, although the value is no longer 10"
+        );
         assert_eq!(machine.apply(&first), None);
         assert_eq!(machine.read(0), KvAnswer::Value(Some(11)));
     }
@@ -292,7 +358,10 @@ mod tests {
     #[test]
     fn sessions_have_independent_sequence_numbers() {
         let mut machine = create_state_machine();
-        let (one, other) = (machine.sessions.open_session(), machine.sessions.open_session());
+        let (one, other) = (
+            machine.sessions.open_session(),
+            machine.sessions.open_session(),
+        );
         machine.apply(&new_command(one, 5, KvOp::Write { key: 0, value: 1 }));
         machine.apply(&new_command(other, 1, KvOp::Write { key: 0, value: 2 }));
         assert_eq!(machine.read(0), KvAnswer::Value(Some(2)));
@@ -312,11 +381,20 @@ mod tests {
     #[test]
     fn create_fails_if_the_key_has_a_value() {
         let mut machine = create_state_machine();
-        assert_eq!(machine.execute(KvOp::Create { key: 0, value: 1 }), KvAnswer::Written);
-        assert_eq!(machine.execute(KvOp::Create { key: 0, value: 2 }), KvAnswer::CasFailed);
+        assert_eq!(
+            machine.execute(KvOp::Create { key: 0, value: 1 }),
+            KvAnswer::Written
+        );
+        assert_eq!(
+            machine.execute(KvOp::Create { key: 0, value: 2 }),
+            KvAnswer::CasFailed
+        );
         assert_eq!(machine.read(0), KvAnswer::Value(Some(1)));
         machine.execute(KvOp::Write { key: 1, value: 0 });
-        assert_eq!(machine.execute(KvOp::Create { key: 1, value: 2 }), KvAnswer::CasFailed);
+        assert_eq!(
+            machine.execute(KvOp::Create { key: 1, value: 2 }),
+            KvAnswer::CasFailed
+        );
     }
 
     #[test]
@@ -329,7 +407,10 @@ mod tests {
             });
             machine.digest()
         };
-        assert_eq!(after(&[write(1, 5), write(2, 6)]), after(&[write(2, 7), write(2, 6), write(1, 5)]));
+        assert_eq!(
+            after(&[write(1, 5), write(2, 6)]),
+            after(&[write(2, 7), write(2, 6), write(1, 5)])
+        );
         assert_ne!(after(&[write(1, 5)]), after(&[write(1, 6)]));
         assert_ne!(after(&[write(1, 5)]), after(&[write(5, 1)]));
     }

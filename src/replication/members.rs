@@ -7,8 +7,8 @@ use std::fmt;
 use super::quorum::{find_value_reached_by_majority, majority_size};
 use crate::base::NodeId;
 
-/// The set contains node `i` if bit `i` is 1. If all 64 bits are 1, the set contains every node, even in
-/// larger clusters.
+/// The set contains node `i` if bit `i` is 1. If all 64 bits are 1, the set contains every node,
+/// even in larger clusters.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct NodeSet(pub(crate) u64);
 
@@ -19,12 +19,20 @@ impl NodeSet {
     pub const CAPACITY: u32 = 64;
 
     pub const fn from_node_count(count: u32) -> NodeSet {
-        if count >= NodeSet::CAPACITY { NodeSet::ALL } else { NodeSet((1 << count) - 1) }
+        if count >= NodeSet::CAPACITY {
+            NodeSet::ALL
+        } else {
+            NodeSet((1 << count) - 1)
+        }
     }
 
     #[inline]
     pub const fn contains(self, node: NodeId) -> bool {
-        if node.0 < NodeSet::CAPACITY { self.0 >> node.0 & 1 == 1 } else { self.0 == u64::MAX }
+        if node.0 < NodeSet::CAPACITY {
+            self.0 >> node.0 & 1 == 1
+        } else {
+            self.0 == u64::MAX
+        }
     }
 
     pub const fn with_node(self, node: NodeId) -> NodeSet {
@@ -53,13 +61,21 @@ impl NodeSet {
 
     #[inline]
     pub const fn len(self, nodes: u32) -> usize {
-        if self.0 == u64::MAX { nodes as usize } else { self.0.count_ones() as usize }
+        if self.0 == u64::MAX {
+            nodes as usize
+        } else {
+            self.0.count_ones() as usize
+        }
     }
 
     #[inline]
     pub fn iter(self, nodes: u32) -> impl Iterator<Item = NodeId> {
         let all = self.0 == u64::MAX;
-        let mut low = if all && nodes < NodeSet::CAPACITY { (1 << nodes) - 1 } else { self.0 };
+        let mut low = if all && nodes < NodeSet::CAPACITY {
+            (1 << nodes) - 1
+        } else {
+            self.0
+        };
         let mut high = NodeSet::CAPACITY..if all { nodes } else { NodeSet::CAPACITY };
         std::iter::from_fn(move || {
             if low == 0 {
@@ -83,12 +99,14 @@ impl fmt::Debug for NodeSet {
         if *self == NodeSet::ALL {
             return f.write_str("all");
         }
-        f.debug_list().entries(self.iter(NodeSet::CAPACITY)).finish()
+        f.debug_list()
+            .entries(self.iter(NodeSet::CAPACITY))
+            .finish()
     }
 }
 
-/// In a joint configuration, decisions require a majority of the old voters and a majority of the new voters
-/// (Ongaro's dissertation, §4.3).
+/// In a joint configuration, decisions require a majority of the old voters and a majority of the
+/// new voters (Ongaro's dissertation, §4.3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Configuration {
     pub voters: NodeSet,
@@ -99,7 +117,11 @@ pub struct Configuration {
 
 impl Configuration {
     pub const fn with_voters(voters: NodeSet) -> Self {
-        Configuration { voters, outgoing: NodeSet::EMPTY, learners: NodeSet::EMPTY }
+        Configuration {
+            voters,
+            outgoing: NodeSet::EMPTY,
+            learners: NodeSet::EMPTY,
+        }
     }
 
     pub const fn is_joint(&self) -> bool {
@@ -115,7 +137,10 @@ impl Configuration {
     }
 
     pub const fn without_old_voters(&self) -> Self {
-        Configuration { outgoing: NodeSet::EMPTY, ..*self }
+        Configuration {
+            outgoing: NodeSet::EMPTY,
+            ..*self
+        }
     }
 
     pub fn has_quorum(&self, nodes: u32, condition: impl Fn(NodeId) -> bool) -> bool {
@@ -124,16 +149,25 @@ impl Configuration {
         has_majority(self.voters) && (!self.is_joint() || has_majority(self.outgoing))
     }
 
-    /// Returns the highest number that a quorum has reached. `get` returns the number that one node has
-    /// reached, such as its log index. Callers reuse `scratch` to avoid allocations.
-    pub fn find_quorum_value(&self, nodes: u32, scratch: &mut Vec<u64>, get: impl Fn(NodeId) -> u64) -> u64 {
+    /// Returns the highest number that a quorum has reached. `get` returns the number that one node
+    /// has reached, such as its log index. Callers reuse `scratch` to avoid allocations.
+    pub fn find_quorum_value(
+        &self,
+        nodes: u32,
+        scratch: &mut Vec<u64>,
+        get: impl Fn(NodeId) -> u64,
+    ) -> u64 {
         let mut find_reached = |set: NodeSet| {
             scratch.clear();
             scratch.extend(set.iter(nodes).map(&get));
             find_value_reached_by_majority(scratch)
         };
         let new = find_reached(self.voters);
-        if self.is_joint() { new.min(find_reached(self.outgoing)) } else { new }
+        if self.is_joint() {
+            new.min(find_reached(self.outgoing))
+        } else {
+            new
+        }
     }
 }
 
@@ -147,9 +181,21 @@ mod tests {
 
     #[test]
     fn node_sets_contain_the_added_nodes() {
-        let odd = create_node_set(&[1, 3, 63]).without_node(NodeId(3)).with_node(NodeId(5));
-        assert_eq!(odd.iter(64).map(|node| node.0).collect::<Vec<_>>(), [1, 5, 63]);
-        assert_eq!((odd.len(64), odd.contains(NodeId(64)), odd.contains(NodeId(5))), (3, false, true));
+        let odd = create_node_set(&[1, 3, 63])
+            .without_node(NodeId(3))
+            .with_node(NodeId(5));
+        assert_eq!(
+            odd.iter(64).map(|node| node.0).collect::<Vec<_>>(),
+            [1, 5, 63]
+        );
+        assert_eq!(
+            (
+                odd.len(64),
+                odd.contains(NodeId(64)),
+                odd.contains(NodeId(5))
+            ),
+            (3, false, true)
+        );
         assert_eq!(NodeSet::from_node_count(3), create_node_set(&[0, 1, 2]));
         assert_eq!(NodeSet::from_node_count(0), NodeSet::EMPTY);
     }
@@ -170,12 +216,20 @@ mod tests {
         };
         let agree = |nodes: &[u32]| joint.has_quorum(7, |node| nodes.contains(&node.0));
         assert!(agree(&[0, 1, 3, 4]));
-        assert!(!agree(&[0, 1, 2, 3]), "four of six voters, but only one new voter");
+        assert!(
+            !agree(&[0, 1, 2, 3]),
+            "four of six voters, but only one new voter"
+        );
         assert!(!agree(&[3, 4, 5, 6]), "learners do not vote");
         let mut scratch = Vec::new();
-        assert_eq!(joint.find_quorum_value(7, &mut scratch, |node| u64::from(node.0)), 1);
         assert_eq!(
-            joint.without_old_voters().find_quorum_value(7, &mut scratch, |node| u64::from(node.0)),
+            joint.find_quorum_value(7, &mut scratch, |node| u64::from(node.0)),
+            1
+        );
+        assert_eq!(
+            joint
+                .without_old_voters()
+                .find_quorum_value(7, &mut scratch, |node| u64::from(node.0)),
             4
         );
     }
@@ -184,15 +238,32 @@ mod tests {
     fn quorums_of_consecutive_configurations_intersect() {
         fn quorums_intersect(old: u8, new: u8, agreeing: u8) -> bool {
             let (old, new) = (NodeSet(u64::from(old | 1)), NodeSet(u64::from(new | 1)));
-            let joint = Configuration { voters: new, outgoing: old, learners: NodeSet::EMPTY };
+            let joint = Configuration {
+                voters: new,
+                outgoing: old,
+                learners: NodeSet::EMPTY,
+            };
             let yes = |node: NodeId| agreeing >> node.0 & 1 == 1;
             let no = |node: NodeId| !yes(node);
-            let both =
-                |one: Configuration, other: Configuration| one.has_quorum(8, yes) && other.has_quorum(8, no);
-            let (before, after) = (Configuration::with_voters(old), Configuration::with_voters(new));
+            let both = |one: Configuration, other: Configuration| {
+                one.has_quorum(8, yes) && other.has_quorum(8, no)
+            };
+            let (before, after) = (
+                Configuration::with_voters(old),
+                Configuration::with_voters(new),
+            );
             let by_one = (old.0 ^ new.0).count_ones() <= 1;
-            let pairs = [(before, joint), (joint, after), (joint, joint), (before, after)];
-            let neighbours = if by_one { pairs.as_slice() } else { &pairs[..3] };
+            let pairs = [
+                (before, joint),
+                (joint, after),
+                (joint, joint),
+                (before, after),
+            ];
+            let neighbours = if by_one {
+                pairs.as_slice()
+            } else {
+                &pairs[..3]
+            };
             neighbours.iter().all(|(one, other)| !both(*one, *other))
         }
         quickcheck::quickcheck(quorums_intersect as fn(u8, u8, u8) -> bool);

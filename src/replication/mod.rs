@@ -8,7 +8,9 @@ mod snapshot;
 mod state_machine;
 mod timeouts;
 
-pub use machine::{ClientSessions, KvAnswer, KvCommand, KvMachine, KvOp, KvRequest, KvResponse, SessionId};
+pub use machine::{
+    ClientSessions, KvAnswer, KvCommand, KvMachine, KvOp, KvRequest, KvResponse, SessionId,
+};
 pub use members::{Configuration, NodeSet};
 pub(crate) use payload::payload_sizes;
 pub use quorum::{PaxosPhase, QuorumSystem};

@@ -3,8 +3,9 @@
 /// The macro takes an enum and the size of each variant in bytes, as in
 /// `Record: Stop => 9, Entry { entry } => entry.size`.
 ///
-/// The kind of a value is the name of its variant. With `Record, Record::Stop => "End": …`, the kind of
-/// `Record::Stop` is `End` instead. A generic enum is written `impl[T: Payload] Record<T> as Record: …`.
+/// The kind of a value is the name of its variant. With `Record, Record::Stop => "End": …`, the
+/// kind of `Record::Stop` is `End` instead. A generic enum is written
+/// `impl[T: Payload] Record<T> as Record: …`.
 macro_rules! payload_sizes {
     (impl[$($generics:tt)*] $Type:ty as $Enum:ident $(, $exception:pat => $kind:literal)?:
         $($($Variant:ident $(($first:ident))? $({ $($field:ident),+ })?)|+ => $size:expr),+ $(,)?) => {

@@ -29,7 +29,9 @@ impl LogIndex {
     /// Returns the position in a list that starts with the entry after `base`.
     #[inline]
     pub fn position_after(self, base: LogIndex) -> Option<usize> {
-        self.0.checked_sub(base.0 + 1).map(|position| position as usize)
+        self.0
+            .checked_sub(base.0 + 1)
+            .map(|position| position as usize)
     }
 }
 
@@ -60,7 +62,11 @@ impl<T: Clone> CommandBatch<T> {
 
     pub fn skip(&self, count: usize) -> Self {
         let rest = self.as_slice().get(count..).unwrap_or(&[]);
-        if count == 0 { self.clone() } else { CommandBatch::from(rest) }
+        if count == 0 {
+            self.clone()
+        } else {
+            CommandBatch::from(rest)
+        }
     }
 }
 
@@ -86,7 +92,11 @@ pub struct Snapshot<C, M = KvMachine> {
 
 impl<C, M: StateMachine> Snapshot<C, M> {
     pub fn new(covers: C, covers_bytes: u64, machine: M) -> Self {
-        Snapshot { size: covers_bytes + machine.size(), covers, machine }
+        Snapshot {
+            size: covers_bytes + machine.size(),
+            covers,
+            machine,
+        }
     }
 
     pub fn piece_length(&self, offset: u64, max: u32) -> u32 {
@@ -96,7 +106,10 @@ impl<C, M: StateMachine> Snapshot<C, M> {
 
 impl<C: Debug, M> Debug for Snapshot<C, M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Snapshot").field("covers", &self.covers).field("bytes", &self.size).finish()
+        f.debug_struct("Snapshot")
+            .field("covers", &self.covers)
+            .field("bytes", &self.size)
+            .finish()
     }
 }
 
@@ -122,19 +135,30 @@ pub enum LogTransferMode<C, M = KvMachine> {
     Probe,
     /// The leader sends entries without waiting for responses.
     Stream,
-    /// The leader sends a snapshot, because the follower lacks entries that the leader has discarded.
-    Snapshot { snapshot: Arc<Snapshot<C, M>>, received: u64 },
+    /// The leader sends a snapshot, because the follower lacks entries that the leader has
+    /// discarded.
+    Snapshot {
+        snapshot: Arc<Snapshot<C, M>>,
+        received: u64,
+    },
 }
 
 impl<C, M: StateMachine> LogTransferMode<C, M> {
-    /// Returns the snapshot, and the offset and length of the next piece. After the first piece, the transfer
-    /// continues with the same snapshot, even if `latest` is newer.
-    pub fn next_piece(&mut self, latest: &Arc<Snapshot<C, M>>, max: u32) -> (Arc<Snapshot<C, M>>, u64, u32) {
+    /// Returns the snapshot, and the offset and length of the next piece. After the first piece,
+    /// the transfer continues with the same snapshot, even if `latest` is newer.
+    pub fn next_piece(
+        &mut self,
+        latest: &Arc<Snapshot<C, M>>,
+        max: u32,
+    ) -> (Arc<Snapshot<C, M>>, u64, u32) {
         let (snapshot, received) = match self {
             LogTransferMode::Snapshot { snapshot, received } => (snapshot.clone(), *received),
             LogTransferMode::Probe | LogTransferMode::Stream => (latest.clone(), 0),
         };
-        *self = LogTransferMode::Snapshot { snapshot: snapshot.clone(), received };
+        *self = LogTransferMode::Snapshot {
+            snapshot: snapshot.clone(),
+            received,
+        };
         let length = snapshot.piece_length(received, max);
         (snapshot, received, length)
     }
@@ -148,12 +172,20 @@ pub struct SnapshotTransfer {
 }
 
 impl SnapshotTransfer {
-    /// Returns how many bytes of the snapshot have arrived without a gap. `id` contains the last log index
-    /// and the sender of the snapshot.
-    pub fn receive_piece(known: &mut Option<Self>, id: (u64, NodeId), (offset, length): (u64, u32)) -> u64 {
+    /// Returns how many bytes of the snapshot have arrived without a gap. `id` contains the last
+    /// log index and the sender of the snapshot.
+    pub fn receive_piece(
+        known: &mut Option<Self>,
+        id: (u64, NodeId),
+        (offset, length): (u64, u32),
+    ) -> u64 {
         let (last, sender) = id;
         let same = known.filter(|known| (known.last, known.sender) == id);
-        let mut progress = same.unwrap_or(SnapshotTransfer { last, sender, received: 0 });
+        let mut progress = same.unwrap_or(SnapshotTransfer {
+            last,
+            sender,
+            received: 0,
+        });
         if offset == progress.received {
             progress.received += u64::from(length);
         }
@@ -174,7 +206,10 @@ mod tests {
                 (list, list.len(), list.is_empty())
             );
         }
-        assert_eq!(CommandBatch::from(&[1, 2, 3][..]).skip(2), CommandBatch::One(3));
+        assert_eq!(
+            CommandBatch::from(&[1, 2, 3][..]).skip(2),
+            CommandBatch::One(3)
+        );
         assert_eq!(
             (CommandBatch::One(1).skip(1), CommandBatch::One(1).skip(2)),
             (CommandBatch::None, CommandBatch::None)
@@ -190,11 +225,39 @@ mod tests {
             0,
             "not the first piece"
         );
-        assert_eq!(SnapshotTransfer::receive_piece(&mut arriving, from(1), (0, 10)), 10);
-        assert_eq!(SnapshotTransfer::receive_piece(&mut arriving, from(1), (0, 10)), 10, "duplicated");
-        assert_eq!(SnapshotTransfer::receive_piece(&mut arriving, from(1), (10, 5)), 15);
-        assert_eq!(arriving, Some(SnapshotTransfer { last: 7, sender: NodeId(1), received: 15 }));
-        assert_eq!(SnapshotTransfer::receive_piece(&mut arriving, from(2), (15, 5)), 0, "another sender");
-        assert_eq!(arriving, Some(SnapshotTransfer { last: 7, sender: NodeId(2), received: 0 }));
+        assert_eq!(
+            SnapshotTransfer::receive_piece(&mut arriving, from(1), (0, 10)),
+            10
+        );
+        assert_eq!(
+            SnapshotTransfer::receive_piece(&mut arriving, from(1), (0, 10)),
+            10,
+            "duplicated"
+        );
+        assert_eq!(
+            SnapshotTransfer::receive_piece(&mut arriving, from(1), (10, 5)),
+            15
+        );
+        assert_eq!(
+            arriving,
+            Some(SnapshotTransfer {
+                last: 7,
+                sender: NodeId(1),
+                received: 15
+            })
+        );
+        assert_eq!(
+            SnapshotTransfer::receive_piece(&mut arriving, from(2), (15, 5)),
+            0,
+            "another sender"
+        );
+        assert_eq!(
+            arriving,
+            Some(SnapshotTransfer {
+                last: 7,
+                sender: NodeId(2),
+                received: 0
+            })
+        );
     }
 }

@@ -8,10 +8,11 @@ use crate::base::NodeId;
 use crate::history::Value;
 use crate::process::Payload;
 
-/// The state that Raft, Multi-Paxos or primary/secondary replication replicates. By default, these protocols
-/// replicate a [`KvMachine`](super::KvMachine).
+/// The state that Raft, Multi-Paxos or primary/secondary replication replicates. By default, these
+/// protocols replicate a [`KvMachine`](super::KvMachine).
 ///
-/// A state machine must be deterministic: the same commands must produce the same state on every replica.
+/// A state machine must be deterministic: the same commands must produce the same state on every
+/// replica.
 ///
 /// ```
 /// use atropos::protocols::raft::Raft;
@@ -62,14 +63,17 @@ pub trait StateMachine: Clone + Debug {
         self.clone()
     }
 
-    /// Returns the sessions that [`LogRequest::OpenSession`] extends. Without sessions, this request gets no
-    /// response.
+    /// Returns the sessions that [`LogRequest::OpenSession`] extends. Without sessions, this
+    /// request gets no response.
     fn sessions_mut(&mut self) -> Option<&mut ClientSessions> {
         None
     }
 
     /// Applies a command even if it is a duplicate. Only planted bugs call this function.
-    fn apply_without_session(&mut self, command: &Self::Command) -> Option<LogResponse<Self::Answer>> {
+    fn apply_without_session(
+        &mut self,
+        command: &Self::Command,
+    ) -> Option<LogResponse<Self::Answer>> {
         self.apply(command)
     }
 
@@ -88,7 +92,8 @@ pub enum LogRequest<C> {
     Read { key: u32 },
 }
 
-/// The response to a [`LogRequest`]. After `SessionEnded`, the result of the client's command is unknown.
+/// The response to a [`LogRequest`]. After `SessionEnded`, the result of the client's command is
+/// unknown.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum LogResponse<A> {
     Done(A),

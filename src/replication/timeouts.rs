@@ -2,9 +2,10 @@
 
 use crate::base::SimDuration;
 
-/// Returns an upper bound for the expected time until `attempts` elections have succeeded. `hop` is the
-/// maximum latency of a message. `round_trip` is the maximum time from a vote request to its response.
-/// An election can fail if another node times out before the candidate's vote request arrives.
+/// Returns an upper bound for the expected time until `attempts` elections have succeeded. `hop` is
+/// the maximum latency of a message. `round_trip` is the maximum time from a vote request to its
+/// response. An election can fail if another node times out before the candidate's vote request
+/// arrives.
 pub fn estimate_election_time(
     attempts: u64,
     voters: u32,
@@ -16,7 +17,11 @@ pub fn estimate_election_time(
     let spread = u128::from((timeout_max - timeout_min).as_ns().max(1));
     // The probability that an election timeout is longer than a round trip.
     let long = u128::from((timeout_max - round_trip).as_ns());
-    let long = if round_trip < timeout_min { 1.0 } else { long as f64 / spread as f64 };
+    let long = if round_trip < timeout_min {
+        1.0
+    } else {
+        long as f64 / spread as f64
+    };
     let undisturbed = (0..voters).fold(1.0, |share, _| share * long);
     if undisturbed < MIN_UNDISTURBED {
         return SimDuration::from_ns(u64::MAX / 4);
@@ -24,7 +29,10 @@ pub fn estimate_election_time(
     let attempts = (attempts as f64 / undisturbed).ceil() as u64;
     let split_window = u128::from(hop.as_ns()) * u128::from(voters.saturating_sub(1));
     let each = u128::from((timeout_max + round_trip).as_ns());
-    let all = each.saturating_mul(u128::from(attempts)).saturating_mul(spread + split_window) / spread;
+    let all = each
+        .saturating_mul(u128::from(attempts))
+        .saturating_mul(spread + split_window)
+        / spread;
     SimDuration::from_ns(u64::try_from(all).unwrap_or(u64::MAX))
 }
 
@@ -49,10 +57,20 @@ mod tests {
         assert_eq!(bound_in_ms(150, 300, 0), 3_000);
         assert_eq!(bound_in_ms(150, 300, 15), 3_300 * 14 / 10);
         assert_eq!(bound_in_ms(150, 170, 5), 1_800 * 2);
-        assert!(bound_in_ms(150, 150, 5) > 1_000_000_000, "votes always split");
-        assert_eq!(bound_in_ms(150, 300, 75), 4_500 * 3, "every timeout is longer than a round trip");
+        assert!(
+            bound_in_ms(150, 150, 5) > 1_000_000_000,
+            "votes always split"
+        );
+        assert_eq!(
+            bound_in_ms(150, 300, 75),
+            4_500 * 3,
+            "every timeout is longer than a round trip"
+        );
         assert!(bound_in_ms(150, 300, 80) > bound_in_ms(150, 300, 75) * 13 / 10);
-        assert!(bound_in_ms(150, 300, 140) > 1_000_000_000, "most timeouts are shorter than a round trip");
+        assert!(
+            bound_in_ms(150, 300, 140) > 1_000_000_000,
+            "most timeouts are shorter than a round trip"
+        );
     }
 
     #[test]

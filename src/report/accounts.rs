@@ -16,28 +16,50 @@ use crate::base::SimDuration;
 pub(super) const NONE_REQUESTED: &str = "none requested";
 
 pub(super) fn format_accounts(figures: &RunFigures) -> String {
-    let losses = describe_losses_and_dirty_reads(figures).unwrap_or_else(|| NOT_REPORTED.to_owned());
+    let losses =
+        describe_losses_and_dirty_reads(figures).unwrap_or_else(|| NOT_REPORTED.to_owned());
 
     let mut text = format!("{}\n", style_text(HEADING, "losses and outages"));
     text += &format!("  {:17}  {losses}\n", "losses");
     for (group, operations) in FigureGroup::OPERATIONS {
-        text +=
-            &format!("  {:17}  {}\n", format!("outages of {operations}"), describe_outages(figures, group));
+        text += &format!(
+            "  {:17}  {}\n",
+            format!("outages of {operations}"),
+            describe_outages(figures, group)
+        );
     }
     text
 }
 
 fn describe_losses_and_dirty_reads(figures: &RunFigures) -> Option<String> {
     let is_bound = figures.is_set(Losses, LowerBound);
-    let dirty_reads = pluralize(figures.get(Losses, DirtyReads)?, "dirty read", "dirty reads");
-    let source = if is_bound { "; only the history is known" } else { "" };
-    Some(format!("{}, {}{source}", describe_lost_writes(figures)?, prefix_lower_bound(is_bound, dirty_reads)))
+    let dirty_reads = pluralize(
+        figures.get(Losses, DirtyReads)?,
+        "dirty read",
+        "dirty reads",
+    );
+    let source = if is_bound {
+        "; only the history is known"
+    } else {
+        ""
+    };
+    Some(format!(
+        "{}, {}{source}",
+        describe_lost_writes(figures)?,
+        prefix_lower_bound(is_bound, dirty_reads)
+    ))
 }
 
 /// Returns a text such as "at least 3 of 90 acknowledged writes lost".
 pub(super) fn describe_lost_writes(figures: &RunFigures) -> Option<String> {
-    let lost = prefix_lower_bound(figures.is_set(Losses, LowerBound), figures.get(Losses, Lost)?);
-    Some(format!("{lost} of {} acknowledged writes lost", figures.get(Losses, Acknowledged)?))
+    let lost = prefix_lower_bound(
+        figures.is_set(Losses, LowerBound),
+        figures.get(Losses, Lost)?,
+    );
+    Some(format!(
+        "{lost} of {} acknowledged writes lost",
+        figures.get(Losses, Acknowledged)?
+    ))
 }
 
 fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
@@ -47,14 +69,23 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
         Some(0) => {
             let min = SimDuration::from_ns(figures.get(Outages, MinDuration).unwrap_or(0));
             // Clients that wait for a read send no write, and vice versa.
-            let has_other_outage = figures.get(Outages, Longest).is_some_and(|longest| longest > 0);
-            let limit = if has_other_outage { " among those that clients sent" } else { "" };
+            let has_other_outage = figures
+                .get(Outages, Longest)
+                .is_some_and(|longest| longest > 0);
+            let limit = if has_other_outage {
+                " among those that clients sent"
+            } else {
+                ""
+            };
             return format!("none of {min} or more{limit}");
         }
         Some(count) => count,
     };
 
-    let mut text = format!("{count}, the longest {}", describe_longest_outage(figures, group));
+    let mut text = format!(
+        "{count}, the longest {}",
+        describe_longest_outage(figures, group)
+    );
     if figures.is_set(group, Ongoing) && !figures.is_set(group, LongestOngoing) {
         text += "; another lasted to the end of the run";
     }
@@ -62,7 +93,10 @@ fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
         [AffectedPercent, AffectedKeys, Keys].map(|field| figures.get(group, field))
     {
         let percent = FigureUnit::Percent.format_for_table(percent);
-        text += &format!("; {affected} of {} affected ({percent} %)", pluralize(keys, "key", "keys"));
+        text += &format!(
+            "; {affected} of {} affected ({percent} %)",
+            pluralize(keys, "key", "keys")
+        );
     }
     text
 }
@@ -82,9 +116,16 @@ pub(super) fn describe_longest_outage(figures: &RunFigures, group: FigureGroup) 
         (false, true) => " until clients stopped asking",
         (false, false) => "",
     };
-    format!("{duration} in {place}, from {}{end}", read_duration(LongestStart))
+    format!(
+        "{duration} in {place}, from {}{end}",
+        read_duration(LongestStart)
+    )
 }
 
 pub(crate) fn prefix_lower_bound(is_lower_bound: bool, value: impl Display) -> String {
-    if is_lower_bound { format!("at least {value}") } else { value.to_string() }
+    if is_lower_bound {
+        format!("at least {value}")
+    } else {
+        value.to_string()
+    }
 }

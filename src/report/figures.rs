@@ -1,8 +1,8 @@
-//! Declares the figures that `run`, `sweep`, `merge` and `compare` report in the same way: lost writes, outages
-//! and the counters of the protocol.
+//! Declares the figures that `run`, `sweep`, `merge` and `compare` report in the same way: lost
+//! writes, outages and the counters of the protocol.
 //!
-//! A figure has the same name and unit in all commands. Its CSV column is its JSON path joined by `_`:
-//! `outages.writes.longest_ms` is the column `outages_writes_longest_ms`.
+//! A figure has the same name and unit in all commands. Its CSV column is its JSON path joined by
+//! `_`: `outages.writes.longest_ms` is the column `outages_writes_longest_ms`.
 
 use serde_json::Value;
 
@@ -95,7 +95,8 @@ fields! {
 
 macro_rules! figures {
     ($($group:ident: $($field:ident),+;)+) => {
-        /// Scripts and stored shards rely on the order of the CSV columns, which is the order of this list.
+        /// Scripts and stored shards rely on the order of the CSV columns, which is the order of
+        /// this list.
         pub(crate) const FIGURES: [Figure; [$($(FigureField::$field),+),+].len()] =
             [$($(FigureGroup::$group.figure(FigureField::$field)),+),+];
     };
@@ -126,18 +127,28 @@ pub(crate) const NOT_REPORTED: &str = "not reported";
 /// Durations and percentages have six decimals.
 const MILLION: u64 = 1_000_000;
 
-/// These counters of protocols repeat a figure of an account for old scripts, so the text omits them.
-const REPEATED_COUNTERS: [&str; 4] =
-    ["acknowledged_writes_lost", "writes_discarded", "shard_outages", "longest_shard_outage_ms"];
+/// These counters of protocols repeat a figure of an account for old scripts, so the text omits
+/// them.
+const REPEATED_COUNTERS: [&str; 4] = [
+    "acknowledged_writes_lost",
+    "writes_discarded",
+    "shard_outages",
+    "longest_shard_outage_ms",
+];
 
 impl RunFigures {
     pub(crate) fn new(outcome: &Outcome) -> Self {
         let counters = combine_protocol_counters(outcome).into_iter();
         RunFigures {
             values: FIGURES.map(|figure| figure.read_value(outcome)),
-            part_name: outcome.outages.and_then(|outages| outages.part_name).map(str::to_owned),
+            part_name: outcome
+                .outages
+                .and_then(|outages| outages.part_name)
+                .map(str::to_owned),
             not_reported: list_unreported_figures(outcome),
-            protocol_counters: counters.map(|(name, count)| (name.to_owned(), count)).collect(),
+            protocol_counters: counters
+                .map(|(name, count)| (name.to_owned(), count))
+                .collect(),
         }
     }
 
@@ -154,13 +165,19 @@ impl RunFigures {
     }
 
     pub(crate) fn find_protocol_counter(&self, name: &str) -> Option<u64> {
-        self.protocol_counters.iter().find(|(own, _)| own == name).map(|(_, count)| *count)
+        self.protocol_counters
+            .iter()
+            .find(|(own, _)| own == name)
+            .map(|(_, count)| *count)
     }
 
     /// Returns the objects `losses` and `outages` of `results.json`.
     pub(crate) fn convert_accounts_to_json(&self) -> [Json; 2] {
         let is_known = |group| {
-            FIGURES.iter().zip(self.values).any(|(figure, value)| figure.group == group && value.is_some())
+            FIGURES
+                .iter()
+                .zip(self.values)
+                .any(|(figure, value)| figure.group == group && value.is_some())
         };
         let convert = |figure: Figure| {
             let value = self.get(figure.group, figure.field);
@@ -171,23 +188,33 @@ impl RunFigures {
 
     pub(crate) fn list_column_names() -> impl Iterator<Item = String> {
         let others = ["outages_part_name", "not_reported"].map(str::to_owned);
-        FIGURES.iter().map(|figure| figure.name_column()).chain(others)
+        FIGURES
+            .iter()
+            .map(|figure| figure.name_column())
+            .chain(others)
     }
 
     /// Returns the cells of the columns [`Self::list_column_names`], without CSV quotes.
     pub(crate) fn format_cells(&self) -> Vec<String> {
         let mut cells = Vec::new();
         for (figure, value) in FIGURES.iter().zip(self.values) {
-            cells.push(value.map_or(String::new(), |value| figure.field.unit().format_cell(value)));
+            cells.push(value.map_or(String::new(), |value| {
+                figure.field.unit().format_cell(value)
+            }));
         }
 
-        let not_reported: Vec<&str> = self.not_reported.iter().map(|figure| figure.name()).collect();
+        let not_reported: Vec<&str> = self
+            .not_reported
+            .iter()
+            .map(|figure| figure.name())
+            .collect();
         cells.push(self.part_name.clone().unwrap_or_default());
         cells.push(not_reported.join(" "));
         cells
     }
 
-    /// Reads the cells that [`Self::format_cells`] returns. They do not contain the counters of the protocol.
+    /// Reads the cells that [`Self::format_cells`] returns. They do not contain the counters of the
+    /// protocol.
     pub(crate) fn parse_cells<'a>(cells: &mut impl Iterator<Item = &'a str>) -> Option<Self> {
         let mut figures = RunFigures::default();
         for (figure, value) in FIGURES.iter().zip(&mut figures.values) {
@@ -216,21 +243,33 @@ pub(super) fn nest_figures(
             return Json::Value(Value::Null);
         }
         let own = FIGURES.iter().filter(|figure| figure.group == group);
-        Json::Object(own.map(|figure| (figure.field.name(), convert(*figure))).chain(more).collect())
+        Json::Object(
+            own.map(|figure| (figure.field.name(), convert(*figure)))
+                .chain(more)
+                .collect(),
+        )
     };
 
     let details = vec![
         ("part_name", Json::from(part_name)),
-        ("writes", create_object(FigureGroup::WriteOutages, Vec::new())),
+        (
+            "writes",
+            create_object(FigureGroup::WriteOutages, Vec::new()),
+        ),
         ("reads", create_object(FigureGroup::ReadOutages, Vec::new())),
     ];
-    [create_object(FigureGroup::Losses, Vec::new()), create_object(FigureGroup::Outages, details)]
+    [
+        create_object(FigureGroup::Losses, Vec::new()),
+        create_object(FigureGroup::Outages, details),
+    ]
 }
 
 impl FigureGroup {
     /// Each group of outages has the name of its operations.
-    pub(crate) const OPERATIONS: [(FigureGroup, &str); 2] =
-        [(FigureGroup::WriteOutages, "writes"), (FigureGroup::ReadOutages, "reads")];
+    pub(crate) const OPERATIONS: [(FigureGroup, &str); 2] = [
+        (FigureGroup::WriteOutages, "writes"),
+        (FigureGroup::ReadOutages, "reads"),
+    ];
 
     pub(crate) const fn figure(self, field: FigureField) -> Figure {
         Figure { group: self, field }
@@ -239,7 +278,10 @@ impl FigureGroup {
 
 impl FigureField {
     pub(crate) fn can_be_lower_bound(self) -> bool {
-        matches!(self, FigureField::Lost | FigureField::DirtyReads | FigureField::Longest)
+        matches!(
+            self,
+            FigureField::Lost | FigureField::DirtyReads | FigureField::Longest
+        )
     }
 }
 
@@ -283,14 +325,20 @@ fn read_outage_field(outages: &OutageSummary, field: FigureField) -> Option<u64>
     match field {
         FigureField::Count => Some(outages.count),
         FigureField::Longest => Some(longest.map_or(0, |longest| longest.duration.as_ns())),
-        FigureField::LowerBound => Some(u64::from(longest.is_some_and(|longest| longest.is_lower_bound))),
-        FigureField::LongestOngoing => Some(u64::from(longest.is_some_and(|longest| longest.is_ongoing))),
+        FigureField::LowerBound => Some(u64::from(
+            longest.is_some_and(|longest| longest.is_lower_bound),
+        )),
+        FigureField::LongestOngoing => {
+            Some(u64::from(longest.is_some_and(|longest| longest.is_ongoing)))
+        }
         FigureField::LongestPart => longest?.part.map(u64::from),
         FigureField::LongestStart => Some(longest?.start.as_ns()),
         FigureField::Ongoing => Some(u64::from(outages.is_ongoing)),
         FigureField::Keys => Some(outages.keys),
         FigureField::AffectedKeys => Some(outages.affected_keys),
-        FigureField::AffectedPercent => (100 * MILLION * outages.affected_keys).checked_div(outages.keys),
+        FigureField::AffectedPercent => {
+            (100 * MILLION * outages.affected_keys).checked_div(outages.keys)
+        }
         _ => None,
     }
 }
@@ -302,8 +350,11 @@ fn read_combined_outage_field(outages: &OutageAccount, field: FigureField) -> Op
         FigureField::Since => Some(outages.since.as_ns()),
         FigureField::Ongoing => Some(u64::from(both.any(|summary| summary.is_ongoing))),
         _ => {
-            let worse =
-                both.max_by_key(|summary| summary.longest.map(|one| (one.duration, one.is_lower_bound)))?;
+            let worse = both.max_by_key(|summary| {
+                summary
+                    .longest
+                    .map(|one| (one.duration, one.is_lower_bound))
+            })?;
             read_outage_field(&worse, field)
         }
     }
@@ -311,11 +362,18 @@ fn read_combined_outage_field(outages: &OutageAccount, field: FigureField) -> Op
 
 impl FigureUnit {
     fn has_decimals(self) -> bool {
-        matches!(self, FigureUnit::Duration | FigureUnit::Time | FigureUnit::Percent)
+        matches!(
+            self,
+            FigureUnit::Duration | FigureUnit::Time | FigureUnit::Percent
+        )
     }
 
     pub(crate) fn convert_to_number(self, value: u64) -> f64 {
-        if self.has_decimals() { value as f64 / MILLION as f64 } else { value as f64 }
+        if self.has_decimals() {
+            value as f64 / MILLION as f64
+        } else {
+            value as f64
+        }
     }
 
     pub(crate) fn convert_to_json(self, value: u64) -> Value {
@@ -346,20 +404,32 @@ impl FigureUnit {
         if !self.has_decimals() {
             return cell.parse().ok();
         }
-        let (whole, decimals) = cell.split_once('.').filter(|(_, decimals)| decimals.len() == 6)?;
-        whole.parse::<u64>().ok()?.checked_mul(MILLION)?.checked_add(decimals.parse().ok()?)
+        let (whole, decimals) = cell
+            .split_once('.')
+            .filter(|(_, decimals)| decimals.len() == 6)?;
+        whole
+            .parse::<u64>()
+            .ok()?
+            .checked_mul(MILLION)?
+            .checked_add(decimals.parse().ok()?)
     }
 }
 
 /// Returns the figures for which `outcome` has only the defaults of `Monitor` and `Payload`.
 ///
-/// A monitor that times elections also counts terms and events, even in a run without a leader. Any other monitor
-/// shows that it counts them with a value above 0.
+/// A monitor that times elections also counts terms and events, even in a run without a leader. Any
+/// other monitor shows that it counts them with a value above 0.
 pub(crate) fn list_unreported_figures(outcome: &Outcome) -> Vec<OptionalFigure> {
-    let has_events = outcome.protocol_events.list_counters().iter().any(|(_, count)| *count > 0);
+    let has_events = outcome
+        .protocol_events
+        .list_counters()
+        .iter()
+        .any(|(_, count)| *count > 0);
     let times_elections = outcome.election.is_some();
     let counters = &outcome.counters;
-    let default_bytes = counters.messages_sent.saturating_mul(DEFAULT_PAYLOAD_SIZE.into());
+    let default_bytes = counters
+        .messages_sent
+        .saturating_mul(DEFAULT_PAYLOAD_SIZE.into());
 
     let mut figures = Vec::new();
     if outcome.leader_terms == 0 && outcome.protocol_events.elections == 0 && !times_elections {
@@ -408,7 +478,9 @@ pub(super) fn combine_protocol_counters(outcome: &Outcome) -> Vec<(&'static str,
     let mut counters: Vec<(&'static str, u64)> = Vec::new();
     for &(name, count) in &outcome.protocol_counters {
         match counters.iter_mut().find(|(known, _)| *known == name) {
-            Some((_, total)) => *total = CounterCombination::of_counter(name).combine(*total, count),
+            Some((_, total)) => {
+                *total = CounterCombination::of_counter(name).combine(*total, count)
+            }
             None => counters.push((name, count)),
         }
     }

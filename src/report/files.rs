@@ -2,11 +2,11 @@
 //!
 //! 1. Each new file is first written under a temporary name that ends in `.partial`.
 //! 2. [`FileBatch::save_files`] syncs the files, and returns an error if a target path is a folder.
-//! 3. [`FileBatch::save_files`] renames the files. If a rename fails, the error lists the files that were
-//!    already renamed.
+//! 3. [`FileBatch::save_files`] renames the files. If a rename fails, the error lists the files
+//!    that were already renamed.
 //!
-//! Running processes lock their `.partial` files. [`FileBatch::new`] removes `.partial` files without a lock,
-//! because they belong to killed processes.
+//! Running processes lock their `.partial` files. [`FileBatch::new`] removes `.partial` files
+//! without a lock, because they belong to killed processes.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -43,11 +43,21 @@ pub struct FileError {
 impl FileBatch {
     pub fn new(folder: &Path) -> Result<FileBatch, FileError> {
         remove_abandoned_files(folder);
-        let missing = folder.ancestors().take_while(|above| !above.as_os_str().is_empty() && !above.exists());
+        let missing = folder
+            .ancestors()
+            .take_while(|above| !above.as_os_str().is_empty() && !above.exists());
         let created_folders = missing.map(Path::to_owned).collect();
-        let draft = FileBatch { folder: folder.to_owned(), created_folders, files: Vec::new() };
+        let draft = FileBatch {
+            folder: folder.to_owned(),
+            created_folders,
+            files: Vec::new(),
+        };
         let created = fs::create_dir_all(folder).map(|()| draft);
-        created.map_err(|error| FileError { path: folder.to_owned(), error, published: Vec::new() })
+        created.map_err(|error| FileError {
+            path: folder.to_owned(),
+            error,
+            published: Vec::new(),
+        })
     }
 
     pub fn write(
@@ -56,11 +66,15 @@ impl FileBatch {
         content: impl FnOnce(&mut PartialFileWriter) -> io::Result<()>,
     ) -> Result<(), FileError> {
         let mut file = self.open(name)?;
-        content(&mut file).and_then(|()| file.flush()).map_err(|error| self.create_file_error(name, error))
+        content(&mut file)
+            .and_then(|()| file.flush())
+            .map_err(|error| self.create_file_error(name, error))
     }
 
     pub fn open(&mut self, name: &str) -> Result<PartialFileWriter, FileError> {
-        let partial = self.create_partial_file(name).map_err(|error| self.create_file_error(name, error))?;
+        let partial = self
+            .create_partial_file(name)
+            .map_err(|error| self.create_file_error(name, error))?;
         let file = BufWriter::new(Arc::clone(&partial.file));
         self.files.push(partial);
         Ok(file)
@@ -72,13 +86,26 @@ impl FileBatch {
         let mut recreated_folder = false;
         loop {
             let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
-            let path = self.folder.join(format!("{name}.{}.{number}{PARTIAL_SUFFIX}", std::process::id()));
-            match File::options().read(true).write(true).create_new(true).open(&path) {
+            let path = self.folder.join(format!(
+                "{name}.{}.{number}{PARTIAL_SUFFIX}",
+                std::process::id()
+            ));
+            match File::options()
+                .read(true)
+                .write(true)
+                .create_new(true)
+                .open(&path)
+            {
                 Ok(file) => {
-                    // If the file system has no locks, the `.partial` files of killed processes remain.
+                    // If the file system has no locks, the `.partial` files of killed processes
+                    // remain.
                     let _ = FileExt::lock(&file);
                     if path.exists() {
-                        return Ok(PartialFile { name: name.to_owned(), path, file: Arc::new(file) });
+                        return Ok(PartialFile {
+                            name: name.to_owned(),
+                            path,
+                            file: Arc::new(file),
+                        });
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
@@ -102,14 +129,21 @@ impl FileBatch {
     }
 
     pub fn create_file_error(&self, name: &str, error: io::Error) -> FileError {
-        FileError { path: self.folder.join(name), error, published: Vec::new() }
+        FileError {
+            path: self.folder.join(name),
+            error,
+            published: Vec::new(),
+        }
     }
 
     /// Callers must flush the files before they call `save_files`.
     pub fn save_files(mut self) -> Result<(), FileError> {
         for PartialFile { name, file, .. } in &self.files {
             let synced = match self.folder.join(name).is_dir() {
-                true => Err(io::Error::new(ErrorKind::IsADirectory, "there is a folder of that name")),
+                true => Err(io::Error::new(
+                    ErrorKind::IsADirectory,
+                    "there is a folder of that name",
+                )),
                 false => file.sync_all(),
             };
             synced.map_err(|error| self.create_file_error(name, error))?;
@@ -117,7 +151,10 @@ impl FileBatch {
         let mut published = Vec::new();
         while let Some(PartialFile { name, path, .. }) = self.files.first() {
             if let Err(error) = fs::rename(path, self.folder.join(name)) {
-                return Err(FileError { published, ..self.create_file_error(name, error) });
+                return Err(FileError {
+                    published,
+                    ..self.create_file_error(name, error)
+                });
             }
             published.push(self.files.remove(0).name);
         }
@@ -129,8 +166,12 @@ impl FileBatch {
 impl Drop for FileBatch {
     fn drop(&mut self) {
         // If a file cannot be removed now, the next `FileBatch` in this folder removes it.
-        self.files.iter().for_each(|partial| drop(fs::remove_file(&partial.path)));
-        self.created_folders.iter().for_each(|folder| drop(fs::remove_dir(folder)));
+        self.files
+            .iter()
+            .for_each(|partial| drop(fs::remove_file(&partial.path)));
+        self.created_folders
+            .iter()
+            .for_each(|folder| drop(fs::remove_dir(folder)));
     }
 }
 
@@ -138,9 +179,15 @@ const PARTIAL_SUFFIX: &str = ".partial";
 
 /// Removes `.partial` files that no running process has locked.
 pub fn remove_abandoned_files(folder: &Path) {
-    for entry in fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok) {
+    for entry in fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .filter_map(Result::ok)
+    {
         let name = entry.file_name();
-        let number = name.to_str().and_then(|name| name.strip_suffix(PARTIAL_SUFFIX)?.rsplit_once('.'));
+        let number = name
+            .to_str()
+            .and_then(|name| name.strip_suffix(PARTIAL_SUFFIX)?.rsplit_once('.'));
         let is_partial = number.is_some_and(|(_, number)| number.parse::<u64>().is_ok());
         if is_partial
             && entry.file_type().is_ok_and(|kind| kind.is_file())
@@ -152,14 +199,23 @@ pub fn remove_abandoned_files(folder: &Path) {
     }
 }
 
-/// If a file cannot be removed, the error also lists `saved`, the new files that were already saved.
-pub fn remove_old_files(folder: &Path, names: &[impl AsRef<Path>], saved: &[&str]) -> Result<(), FileError> {
+/// If a file cannot be removed, the error also lists `saved`, the new files that were already
+/// saved.
+pub fn remove_old_files(
+    folder: &Path,
+    names: &[impl AsRef<Path>],
+    saved: &[&str],
+) -> Result<(), FileError> {
     for name in names {
         let path = folder.join(name);
         let failure = fs::remove_file(&path).err();
         if let Some(error) = failure.filter(|error| error.kind() != ErrorKind::NotFound) {
             let published = saved.iter().map(ToString::to_string).collect();
-            return Err(FileError { path, error, published });
+            return Err(FileError {
+                path,
+                error,
+                published,
+            });
         }
     }
     Ok(())
@@ -213,7 +269,10 @@ mod tests {
             write(&mut draft, "a");
             write(&mut draft, "b");
             let error = draft.save_files().unwrap_err();
-            assert_eq!((error.path, error.published), (folder.join("b"), Vec::<String>::new()));
+            assert_eq!(
+                (error.path, error.published),
+                (folder.join("b"), Vec::<String>::new())
+            );
             assert_eq!(fs::read_to_string(folder.join("a")).unwrap(), "old");
             assert_eq!(list_file_names(folder), ["a", "b"]);
         });
@@ -225,17 +284,30 @@ mod tests {
             let mut alive = FileBatch::new(folder).unwrap();
             let mut file = alive.open("table").unwrap();
             write(&mut alive, "summary");
-            let abandoned = [format!("other.{}.partial", std::process::id()), "table.1.partial".to_owned()];
-            abandoned.iter().for_each(|name| fs::write(folder.join(name), "cut").unwrap());
+            let abandoned = [
+                format!("other.{}.partial", std::process::id()),
+                "table.1.partial".to_owned(),
+            ];
+            abandoned
+                .iter()
+                .for_each(|name| fs::write(folder.join(name), "cut").unwrap());
             fs::write(folder.join("mine.partial"), "").unwrap();
             let mut next = FileBatch::new(folder).unwrap();
-            assert_eq!(list_file_names(folder).len(), 3, "{:?}", list_file_names(folder));
+            assert_eq!(
+                list_file_names(folder).len(),
+                3,
+                "{:?}",
+                list_file_names(folder)
+            );
             write(&mut next, "table");
             next.save_files().unwrap();
             write!(file, "last").unwrap();
             file.flush().unwrap();
             alive.save_files().unwrap();
-            assert_eq!(list_file_names(folder), ["mine.partial", "summary", "table"]);
+            assert_eq!(
+                list_file_names(folder),
+                ["mine.partial", "summary", "table"]
+            );
             assert_eq!(fs::read_to_string(folder.join("table")).unwrap(), "last");
         });
     }

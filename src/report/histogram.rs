@@ -18,7 +18,11 @@ impl ValueHistogram {
     /// Rounding limits the size of the histogram. The rounding error of a quantile is below 0.05 %.
     pub fn add(&mut self, value: u64, is_rounded: bool) {
         let length = u64::BITS - value.leading_zeros();
-        let cut = if is_rounded { length.saturating_sub(KEPT_BINARY_DIGITS) } else { 0 };
+        let cut = if is_rounded {
+            length.saturating_sub(KEPT_BINARY_DIGITS)
+        } else {
+            0
+        };
         *self.counts.entry(value >> cut << cut).or_insert(0) += 1;
         self.total += 1;
         self.sum += u128::from(value);
@@ -39,8 +43,14 @@ impl ValueHistogram {
     }
 
     /// `total` includes the unknown values, which count as larger than all known values.
-    pub fn calculate_quantile_with_missing_values(&self, per_mille: u64, total: u64) -> Option<u64> {
-        let rank = (u128::from(total) * u128::from(per_mille)).div_ceil(1_000).max(1);
+    pub fn calculate_quantile_with_missing_values(
+        &self,
+        per_mille: u64,
+        total: u64,
+    ) -> Option<u64> {
+        let rank = (u128::from(total) * u128::from(per_mille))
+            .div_ceil(1_000)
+            .max(1);
         let mut before = 0;
         self.counts.iter().find_map(|(&value, &count)| {
             before += u128::from(count);
@@ -53,7 +63,11 @@ impl ValueHistogram {
     }
 
     pub fn calculate_nonzero_share(&self) -> f64 {
-        if self.total == 0 { 0.0 } else { self.count_nonzero() as f64 / self.total as f64 }
+        if self.total == 0 {
+            0.0
+        } else {
+            self.count_nonzero() as f64 / self.total as f64
+        }
     }
 }
 
@@ -64,7 +78,10 @@ mod tests {
     #[test]
     fn medians_and_percentages_are_exact() {
         let mut tally = ValueHistogram::default();
-        assert_eq!((tally.median(), tally.calculate_nonzero_share()), (None, 0.0));
+        assert_eq!(
+            (tally.median(), tally.calculate_nonzero_share()),
+            (None, 0.0)
+        );
         for value in [9, 0, 4, 4, 7, 0] {
             tally.add(value, false);
         }

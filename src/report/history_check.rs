@@ -3,13 +3,13 @@
 use super::Json;
 use super::palette::{BAD, HEADING, WARNING, style_text};
 use super::summary_line::{
-    pluralize, summarize_durability, summarize_history, summarize_level_result, summarize_staleness,
-    summarize_strongest_levels,
+    pluralize, summarize_durability, summarize_history, summarize_level_result,
+    summarize_staleness, summarize_strongest_levels,
 };
 use crate::base::SimDuration;
 use crate::check::{
-    CheckInput, ConsistencyReport, Durability, Level, LevelResult, Quantiles, Report, ReportedOperation,
-    Staleness, Verdict,
+    CheckInput, ConsistencyReport, Durability, Level, LevelResult, Quantiles, Report,
+    ReportedOperation, Staleness, Verdict,
 };
 use crate::history::{OutcomeCounts, Value};
 
@@ -33,25 +33,40 @@ pub struct HistoryCheckResults<'a> {
 type JsonFields = Vec<(&'static str, Json)>;
 
 impl HistoryCheckResults<'_> {
-    /// Returns the worst verdict of all requested checks, and the summary line of the first check with this verdict.
+    /// Returns the worst verdict of all requested checks, and the summary line of the first check
+    /// with this verdict.
     pub fn summarize_history_check(&self) -> (Verdict, String) {
         let (verdict, line) = self.summarize_requested_checks();
         match self.case.explain_missing_evidence() {
-            Some(why) if verdict != Verdict::Invalid => (Verdict::Unknown, format!("Inconclusive: {why}.")),
+            Some(why) if verdict != Verdict::Invalid => {
+                (Verdict::Unknown, format!("Inconclusive: {why}."))
+            }
             _ => (verdict, line),
         }
     }
 
     fn summarize_requested_checks(&self) -> (Verdict, String) {
         let count = self.case.counts.total();
-        let of_level = self.level.map(|(finding, ladder)| match ladder.strongest().is_empty() {
-            false if self.lists_all_levels => (Verdict::Valid, summarize_strongest_levels(ladder, count)),
-            _ => (finding.verdict, summarize_level_result(finding, count)),
-        });
-        let of_report = || self.report.map(|report| (report.verdict, summarize_history(report)));
-        let durability = self.durability.as_ref().map(|found| (found.verdict, summarize_durability(found)));
+        let of_level = self
+            .level
+            .map(|(finding, ladder)| match ladder.strongest().is_empty() {
+                false if self.lists_all_levels => {
+                    (Verdict::Valid, summarize_strongest_levels(ladder, count))
+                }
+                _ => (finding.verdict, summarize_level_result(finding, count)),
+            });
+        let of_report = || {
+            self.report
+                .map(|report| (report.verdict, summarize_history(report)))
+        };
+        let durability = self
+            .durability
+            .as_ref()
+            .map(|found| (found.verdict, summarize_durability(found)));
         let staleness = self.staleness.as_ref().map(summarize_staleness);
-        let all = [of_level.or_else(of_report), durability, staleness].into_iter().flatten();
+        let all = [of_level.or_else(of_report), durability, staleness]
+            .into_iter()
+            .flatten();
         let worst_first = [Verdict::Invalid, Verdict::Unknown, Verdict::Valid];
         all.min_by_key(|(verdict, _)| worst_first.iter().position(|other| other == verdict))
             .unwrap_or((Verdict::Valid, String::new()))
@@ -60,29 +75,55 @@ impl HistoryCheckResults<'_> {
     pub fn describe_violation(&self) -> Option<String> {
         let Some((finding, _)) = self.level else {
             let first = self.report?.first_impossible.as_ref()?;
-            return Some(format!("{}: {first}", style_text(BAD, "first impossible operation")));
+            return Some(format!(
+                "{}: {first}",
+                style_text(BAD, "first impossible operation")
+            ));
         };
-        Some(format!("{}: {}", style_text(BAD, finding.level), finding.examples.first()?.story))
+        Some(format!(
+            "{}: {}",
+            style_text(BAD, finding.level),
+            finding.examples.first()?.story
+        ))
     }
 
     pub fn explain_check_results(&self) -> String {
-        let explain = |(finding, ladder): (&LevelResult, &ConsistencyReport)| match self.lists_all_levels {
-            true => explain_all_levels(ladder, self.case),
-            false => explain_level_result(finding, self.case),
-        };
+        let explain =
+            |(finding, ladder): (&LevelResult, &ConsistencyReport)| match self.lists_all_levels {
+                true => explain_all_levels(ladder, self.case),
+                false => explain_level_result(finding, self.case),
+            };
         let algorithm = match (self.level, self.report) {
             (Some((finding, _)), _) => format!(" ({})", finding.algorithm),
-            (None, Some(report)) if report.algorithm.is_empty() => " (no algorithm needed)".to_owned(),
+            (None, Some(report)) if report.algorithm.is_empty() => {
+                " (no algorithm needed)".to_owned()
+            }
             (None, Some(report)) => format!(" ({})", report.algorithm),
             (None, None) => String::new(),
         };
-        let history = self.level.map(explain).or_else(|| self.report.map(Report::format_report));
+        let history = self
+            .level
+            .map(explain)
+            .or_else(|| self.report.map(Report::format_report));
         let staleness = self.staleness.as_ref().map(explain_staleness);
         let durability = self.durability.as_ref().map(explain_durability);
-        let body = [history, staleness, durability].into_iter().flatten().collect::<Vec<_>>().join("\n");
-        let mut text = format!("{}: {}, {}\n", style_text(HEADING, self.file), self.model, body.trim_end());
+        let body = [history, staleness, durability]
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join("\n");
+        let mut text = format!(
+            "{}: {}, {}\n",
+            style_text(HEADING, self.file),
+            self.model,
+            body.trim_end()
+        );
         text += if self.remarks.is_empty() { "" } else { "\n" };
-        text.extend(self.remarks.iter().map(|remark| format!("{} {remark}\n", style_text(WARNING, "note:"))));
+        text.extend(
+            self.remarks
+                .iter()
+                .map(|remark| format!("{} {remark}\n", style_text(WARNING, "note:"))),
+        );
         let (load, wall) = (self.load_seconds, self.wall_seconds);
         text + &format!("\nread in {load:.3} s, checked in {wall:.3} s{algorithm}\n")
     }
@@ -97,8 +138,12 @@ impl HistoryCheckResults<'_> {
             level.algorithm.clone_into(&mut report.algorithm);
             report.note.clone_from(&level.note);
             if level.level != Level::Linearizable {
-                let violation = level.examples.first().and_then(|example| example.operations.last());
-                report.first_impossible = violation.and_then(|&at| self.case.create_reported_operation(at));
+                let violation = level
+                    .examples
+                    .first()
+                    .and_then(|example| example.operations.last());
+                report.first_impossible =
+                    violation.and_then(|&at| self.case.create_reported_operation(at));
             }
             of_level.extend([
                 ("level", level.level.name().into()),
@@ -110,12 +155,22 @@ impl HistoryCheckResults<'_> {
             }
         }
         let OutcomeCounts { ok, fail, info } = report.operations;
-        let operations = vec![("ok", ok.into()), ("fail", fail.into()), ("info", info.into())];
-        let first_impossible = report.first_impossible.as_ref().map(convert_operation_to_json);
+        let operations = vec![
+            ("ok", ok.into()),
+            ("fail", fail.into()),
+            ("info", info.into()),
+        ];
+        let first_impossible = report
+            .first_impossible
+            .as_ref()
+            .map(convert_operation_to_json);
         let mut fields = vec![
             ("file", self.file.into()),
             ("model", self.model.into()),
-            ("verdict", self.summarize_history_check().0.to_string().into()),
+            (
+                "verdict",
+                self.summarize_history_check().0.to_string().into(),
+            ),
             ("algorithm", report.algorithm.into()),
             ("operations", Json::Object(operations)),
             ("keys", report.partitions.into()),
@@ -128,18 +183,38 @@ impl HistoryCheckResults<'_> {
             ("unchecked_nil_reads", self.unchecked_nil_reads.into()),
         ];
         fields.extend(of_level);
-        fields.extend(self.staleness.as_ref().map(|found| ("staleness", convert_staleness_to_json(found))));
+        fields.extend(
+            self.staleness
+                .as_ref()
+                .map(|found| ("staleness", convert_staleness_to_json(found))),
+        );
         let durability = self.durability.as_ref();
-        fields.extend(durability.map(|found| ("durability", convert_durability_to_json(found, self.case))));
+        fields.extend(
+            durability.map(|found| ("durability", convert_durability_to_json(found, self.case))),
+        );
         Json::Object(fields)
     }
 }
 
 fn convert_operation_to_json(operation: &ReportedOperation) -> Json {
-    let ReportedOperation { index, process, f, key, value, place, name } = operation;
-    let mut fields: JsonFields =
-        vec![("index", (*index).into()), ("line", place.line.into()), ("process", (*process).into())];
-    fields.extend(name.as_ref().map(|name| ("process_name", name.to_string().into())));
+    let ReportedOperation {
+        index,
+        process,
+        f,
+        key,
+        value,
+        place,
+        name,
+    } = operation;
+    let mut fields: JsonFields = vec![
+        ("index", (*index).into()),
+        ("line", place.line.into()),
+        ("process", (*process).into()),
+    ];
+    fields.extend(
+        name.as_ref()
+            .map(|name| ("process_name", name.to_string().into())),
+    );
     fields.extend([
         ("f", f.to_string().into()),
         ("key", key.as_ref().map(convert_value_to_json).into()),
@@ -154,8 +229,14 @@ fn convert_value_to_json(value: &Value) -> serde_json::Value {
 
 fn convert_levels_to_json_fields(levels: &ConsistencyReport, case: &CheckInput) -> JsonFields {
     let strongest: Vec<&str> = levels.strongest().into_iter().map(Level::name).collect();
-    let all = levels.level_results().iter().map(|level| Json::Object(convert_level_to_json_fields(level)));
-    let mut fields = vec![("strongest", strongest.into()), ("levels", Json::List(all.collect()))];
+    let all = levels
+        .level_results()
+        .iter()
+        .map(|level| Json::Object(convert_level_to_json_fields(level)));
+    let mut fields = vec![
+        ("strongest", strongest.into()),
+        ("levels", Json::List(all.collect())),
+    ];
     if let Some(level) = levels.find_weakest_unsatisfied_level() {
         let mut witness = convert_level_to_json_fields(level);
         if !level.examples.is_empty() {
@@ -179,34 +260,66 @@ fn convert_level_to_json_fields(level: &LevelResult) -> JsonFields {
 fn convert_violations_to_json(level: &LevelResult, case: &CheckInput) -> Json {
     let examples = level.examples.iter().map(|example| {
         let operations = convert_operations_to_json(&example.operations, case);
-        Json::Object(vec![("story", example.story.clone().into()), ("operations", operations)])
+        Json::Object(vec![
+            ("story", example.story.clone().into()),
+            ("operations", operations),
+        ])
     });
     Json::List(examples.collect())
 }
 
 fn convert_operations_to_json(indices: &[usize], case: &CheckInput) -> Json {
-    let operations = indices.iter().filter_map(|&index| case.create_reported_operation(index));
-    Json::List(operations.map(|operation| convert_operation_to_json(&operation)).collect())
+    let operations = indices
+        .iter()
+        .filter_map(|&index| case.create_reported_operation(index));
+    Json::List(
+        operations
+            .map(|operation| convert_operation_to_json(&operation))
+            .collect(),
+    )
 }
 
 fn convert_staleness_to_json(found: &Staleness) -> Json {
     let has_reads = found.reads > 0;
     let times = |Quantiles { p50, p90, p99, max }| {
         let times = [("p50", p50), ("p90", p90), ("p99", p99), ("max", max)];
-        Json::Object(times.map(|(name, time)| (name, time.as_ms_f64().into())).to_vec())
+        Json::Object(
+            times
+                .map(|(name, time)| (name, time.as_ms_f64().into()))
+                .to_vec(),
+        )
     };
-    let versions = found.versions_behind.iter().map(|&(versions, reads)| vec![versions, reads]);
+    let versions = found
+        .versions_behind
+        .iter()
+        .map(|&(versions, reads)| vec![versions, reads]);
     let k = found.k.filter(|_| has_reads);
     Json::Object(vec![
         ("reads", found.reads.into()),
         ("stale", found.stale.into()),
         ("impossible", found.impossible.into()),
         ("versions_behind", versions.collect::<Vec<_>>().into()),
-        ("time_behind_ms", found.time_behind.filter(|_| has_reads).map_or(().into(), times)),
+        (
+            "time_behind_ms",
+            found
+                .time_behind
+                .filter(|_| has_reads)
+                .map_or(().into(), times),
+        ),
         ("k_least", k.map(|k| k.least).into()),
         ("k_most", k.map(|k| k.most).into()),
-        ("delta_ms", found.delta.filter(|_| has_reads).map(SimDuration::as_ms_f64).into()),
-        ("worst", found.worst.as_ref().map(|worst| worst.story.clone()).into()),
+        (
+            "delta_ms",
+            found
+                .delta
+                .filter(|_| has_reads)
+                .map(SimDuration::as_ms_f64)
+                .into(),
+        ),
+        (
+            "worst",
+            found.worst.as_ref().map(|worst| worst.story.clone()).into(),
+        ),
         ("note", found.note.clone().into()),
     ])
 }
@@ -220,14 +333,21 @@ fn convert_durability_to_json(found: &Durability, case: &CheckInput) -> Json {
         ("dirty_at_least", found.dirty.len().into()),
     ];
     let groups = DURABILITY_GROUPS.into_iter();
-    fields.extend(groups.map(|(name, _, _, list)| (name, convert_operations_to_json(list(found), case))));
+    fields.extend(
+        groups.map(|(name, _, _, list)| (name, convert_operations_to_json(list(found), case))),
+    );
     fields.push(("note", found.note.clone().into()));
     Json::Object(fields)
 }
 
 fn explain_level_result(level: &LevelResult, case: &CheckInput) -> String {
     let counts = Report::describe_operation_counts(case.counts, case.partitions.len());
-    format!("{}: {}: {counts}{}\n", level.level, level.verdict, explain_violations(level, case))
+    format!(
+        "{}: {}: {counts}{}\n",
+        level.level,
+        level.verdict,
+        explain_violations(level, case)
+    )
 }
 
 fn explain_all_levels(levels: &ConsistencyReport, case: &CheckInput) -> String {
@@ -238,35 +358,68 @@ fn explain_all_levels(levels: &ConsistencyReport, case: &CheckInput) -> String {
         several => format!("strongest satisfied levels: {}", several.join(", ")),
     };
     text += "\n\n";
-    for LevelResult { level, verdict, violations, note, .. } in levels.level_results() {
+    for LevelResult {
+        level,
+        verdict,
+        violations,
+        note,
+        ..
+    } in levels.level_results()
+    {
         let count = format!("{}{violations}", format_lower_bound_prefix(*level));
-        let count = if *verdict == Verdict::Invalid { &*count } else { "" };
+        let count = if *verdict == Verdict::Invalid {
+            &*count
+        } else {
+            ""
+        };
         let note = note.as_deref().unwrap_or_default();
         let line = format!("  {level:20} {verdict:8} {count:>12}  {note}");
         text += &format!("{}\n", line.trim_end());
     }
     if let Some(level) = levels.find_weakest_unsatisfied_level() {
-        text += &format!("\nwhy not {}:{}", level.level, explain_violations(level, case));
+        text += &format!(
+            "\nwhy not {}:{}",
+            level.level,
+            explain_violations(level, case)
+        );
     }
     text
 }
 
 /// The checks of linearizability and sequential consistency stop at the first violation.
 fn format_lower_bound_prefix(level: Level) -> &'static str {
-    if level <= Level::Sequential { "at least " } else { "" }
+    if level <= Level::Sequential {
+        "at least "
+    } else {
+        ""
+    }
 }
 
 fn explain_violations(level: &LevelResult, case: &CheckInput) -> String {
-    let mut text = level.note.as_ref().map_or(String::new(), |note| format!("\nnote: {note}"));
+    let mut text = level
+        .note
+        .as_ref()
+        .map_or(String::new(), |note| format!("\nnote: {note}"));
     if level.verdict == Verdict::Invalid && level.violations > 0 {
-        let what = pluralize(level.violations, "operation violates it", "operations violate it");
+        let what = pluralize(
+            level.violations,
+            "operation violates it",
+            "operations violate it",
+        );
         text += &format!("\n{}{what}", format_lower_bound_prefix(level.level));
     }
     for example in &level.examples {
         let mut story = example.story.chars();
-        let capital = story.next().into_iter().flat_map(char::to_uppercase).collect::<String>();
+        let capital = story
+            .next()
+            .into_iter()
+            .flat_map(char::to_uppercase)
+            .collect::<String>();
         text += &format!("\n\n{capital}{}.", story.as_str());
-        let operations = example.operations.iter().filter_map(|&at| case.create_reported_operation(at));
+        let operations = example
+            .operations
+            .iter()
+            .filter_map(|&at| case.create_reported_operation(at));
         text.extend(operations.map(|operation| format!("\n  {operation}")));
     }
     text
@@ -279,16 +432,36 @@ fn explain_staleness(found: &Staleness) -> String {
     let reads = pluralize(found.reads, "read was", "reads were");
     let mut text = format!("staleness: {} of {reads} certainly stale", found.stale);
     if found.impossible > 0 {
-        text += &format!("; {} returned a value that was never written", found.impossible);
+        text += &format!(
+            "; {} returned a value that was never written",
+            found.impossible
+        );
     }
-    let behind = found.versions_behind.iter().map(|(versions, reads)| format!("{versions}: {reads}"));
-    let times = |Quantiles { p50, p90, p99, max }| format!("p50 {p50}, p90 {p90}, p99 {p99}, max {max}");
+    let behind = found
+        .versions_behind
+        .iter()
+        .map(|(versions, reads)| format!("{versions}: {reads}"));
+    let times =
+        |Quantiles { p50, p90, p99, max }| format!("p50 {p50}, p90 {p90}, p99 {p99}, max {max}");
     let lines = [
-        ("versions behind (reads)", Some(behind.collect::<Vec<_>>().join(", "))),
+        (
+            "versions behind (reads)",
+            Some(behind.collect::<Vec<_>>().join(", ")),
+        ),
         ("time behind", found.time_behind.map(times)),
-        ("k-atomic", Some(found.k.map_or("for no k".to_owned(), |k| format!("k is {k}")))),
+        (
+            "k-atomic",
+            Some(
+                found
+                    .k
+                    .map_or("for no k".to_owned(), |k| format!("k is {k}")),
+            ),
+        ),
         ("Δ-atomic", found.delta.map(|delta| format!("Δ is {delta}"))),
-        ("worst", found.worst.as_ref().map(|worst| worst.story.clone())),
+        (
+            "worst",
+            found.worst.as_ref().map(|worst| worst.story.clone()),
+        ),
         ("note", found.note.clone()),
     ];
     for (label, value) in lines {
@@ -297,29 +470,87 @@ fn explain_staleness(found: &Staleness) -> String {
     text + "\n"
 }
 
-/// A kind of anomaly, such as lost writes, with its JSON name, label, description and affected operations.
-type DurabilityCategory = (&'static str, &'static str, &'static str, fn(&Durability) -> &Vec<usize>);
+/// A kind of anomaly, such as lost writes, with its JSON name, label, description and affected
+/// operations.
+type DurabilityCategory = (
+    &'static str,
+    &'static str,
+    &'static str,
+    fn(&Durability) -> &Vec<usize>,
+);
 
 const DURABILITY_GROUPS: [DurabilityCategory; 8] = [
-    ("lost", "lost", "acknowledged, but missing", |found| &found.lost),
-    ("unread", "unread", "acknowledged, but never read afterwards", |found| &found.unread),
-    ("recovered", "recovered", "not acknowledged, but present", |found| &found.recovered),
-    ("late", "late", "of these, absent when the client timed out", |found| &found.late),
-    ("resurrected", "resurrected", "of these, absent in between", |found| &found.resurrected),
-    ("failed_seen", "failed, seen", "failed, but present", |found| &found.failed_seen),
-    ("dirty", "dirty reads", "returned a rolled back or failed write", |found| &found.dirty),
-    ("unexpected", "unexpected", "reads of values that were never written", |found| &found.unexpected),
+    ("lost", "lost", "acknowledged, but missing", |found| {
+        &found.lost
+    }),
+    (
+        "unread",
+        "unread",
+        "acknowledged, but never read afterwards",
+        |found| &found.unread,
+    ),
+    (
+        "recovered",
+        "recovered",
+        "not acknowledged, but present",
+        |found| &found.recovered,
+    ),
+    (
+        "late",
+        "late",
+        "of these, absent when the client timed out",
+        |found| &found.late,
+    ),
+    (
+        "resurrected",
+        "resurrected",
+        "of these, absent in between",
+        |found| &found.resurrected,
+    ),
+    (
+        "failed_seen",
+        "failed, seen",
+        "failed, but present",
+        |found| &found.failed_seen,
+    ),
+    (
+        "dirty",
+        "dirty reads",
+        "returned a rolled back or failed write",
+        |found| &found.dirty,
+    ),
+    (
+        "unexpected",
+        "unexpected",
+        "reads of values that were never written",
+        |found| &found.unexpected,
+    ),
 ];
 
 fn explain_durability(found: &Durability) -> String {
-    let mut text = format!("durability: {}: {} writes acknowledged", found.verdict, found.acknowledged);
+    let mut text = format!(
+        "durability: {}: {} writes acknowledged",
+        found.verdict, found.acknowledged
+    );
     if found.verdict == Verdict::Invalid {
-        text += &format!("; at least {} lost, at least {} dirty reads", found.lost.len(), found.dirty.len());
+        text += &format!(
+            "; at least {} lost, at least {} dirty reads",
+            found.lost.len(),
+            found.dirty.len()
+        );
     }
     for (_, label, description, indices) in DURABILITY_GROUPS {
         text += &format!("\n  {label:12} {:>8}  {description}", indices(found).len());
     }
-    text.extend(found.examples.iter().map(|example| format!("\n  {}", example.story)));
-    let note = found.note.as_ref().map_or(String::new(), |note| format!("\n  note: {note}"));
+    text.extend(
+        found
+            .examples
+            .iter()
+            .map(|example| format!("\n  {}", example.story)),
+    );
+    let note = found
+        .note
+        .as_ref()
+        .map_or(String::new(), |note| format!("\n  note: {note}"));
     format!("{text}{note}\n")
 }

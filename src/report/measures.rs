@@ -7,8 +7,15 @@ use crate::base::SimDuration;
 use crate::check::Measure;
 use crate::run::Measures;
 
-/// A result column: the measure, the name in `sweep.csv`, the name in JSON, the label, and the unit.
-pub(crate) type MeasureColumn = (Measure, &'static str, &'static str, &'static str, MeasureUnit);
+/// A result column: the measure, the name in `sweep.csv`, the name in JSON, the label, and the
+/// unit.
+pub(crate) type MeasureColumn = (
+    Measure,
+    &'static str,
+    &'static str,
+    &'static str,
+    MeasureUnit,
+);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MeasureUnit {
@@ -22,20 +29,80 @@ pub(crate) const COLUMNS: [MeasureColumn; 14] = {
     use Measure::{Durability, Outage, Staleness};
     use MeasureUnit::{Maximum, MaximumNs, Operations, TotalNs};
     [
-        (Durability, "acknowledged", "acknowledged", "acknowledged writes", Operations),
+        (
+            Durability,
+            "acknowledged",
+            "acknowledged",
+            "acknowledged writes",
+            Operations,
+        ),
         (Durability, "lost", "lost", "lost", Operations),
-        (Durability, "unread", "unread", "never read afterwards", Operations),
-        (Durability, "dirty_reads", "dirty_reads", "dirty reads", Operations),
-        (Durability, "resurrected", "resurrected", "resurrected", Operations),
-        (Durability, "failed_seen", "failed_seen", "failed and seen", Operations),
+        (
+            Durability,
+            "unread",
+            "unread",
+            "never read afterwards",
+            Operations,
+        ),
+        (
+            Durability,
+            "dirty_reads",
+            "dirty_reads",
+            "dirty reads",
+            Operations,
+        ),
+        (
+            Durability,
+            "resurrected",
+            "resurrected",
+            "resurrected",
+            Operations,
+        ),
+        (
+            Durability,
+            "failed_seen",
+            "failed_seen",
+            "failed and seen",
+            Operations,
+        ),
         (Staleness, "reads", "reads", "reads", Operations),
         (Staleness, "stale_reads", "stale", "stale reads", Operations),
-        (Staleness, "time_behind_ns", "time_behind_ms", "worst time behind, ms", MaximumNs),
-        (Staleness, "versions_behind", "versions_behind", "worst versions behind", Maximum),
+        (
+            Staleness,
+            "time_behind_ns",
+            "time_behind_ms",
+            "worst time behind, ms",
+            MaximumNs,
+        ),
+        (
+            Staleness,
+            "versions_behind",
+            "versions_behind",
+            "worst versions behind",
+            Maximum,
+        ),
         (Staleness, "delta_ns", "delta_ms", "Δ, ms", MaximumNs),
-        (Outage, "outage_ns", "total_ms", "no operation completed, ms", TotalNs),
-        (Outage, "write_outage_ns", "writes_ms", "no write completed, ms", TotalNs),
-        (Outage, "read_outage_ns", "reads_ms", "no read completed, ms", TotalNs),
+        (
+            Outage,
+            "outage_ns",
+            "total_ms",
+            "no operation completed, ms",
+            TotalNs,
+        ),
+        (
+            Outage,
+            "write_outage_ns",
+            "writes_ms",
+            "no write completed, ms",
+            TotalNs,
+        ),
+        (
+            Outage,
+            "read_outage_ns",
+            "reads_ms",
+            "no read completed, ms",
+            TotalNs,
+        ),
     ]
 };
 
@@ -60,13 +127,23 @@ impl MeasureUnit {
     }
 
     pub(crate) fn format_value(self, value: u128) -> String {
-        if self.is_duration() { format!("{:.3}", value as f64 / 1e6) } else { value.to_string() }
+        if self.is_duration() {
+            format!("{:.3}", value as f64 / 1e6)
+        } else {
+            value.to_string()
+        }
     }
 }
 
 pub(crate) fn collect_measured_values(measures: &Measures) -> RunMeasurements {
-    let losses = measures.durability.as_ref().and_then(|measured| measured.found);
-    let lags = measures.staleness.as_ref().and_then(|measured| measured.found);
+    let losses = measures
+        .durability
+        .as_ref()
+        .and_then(|measured| measured.found);
+    let lags = measures
+        .staleness
+        .as_ref()
+        .and_then(|measured| measured.found);
     let outage = measures.outage.as_ref().and_then(|measured| measured.found);
     let ns = |duration: Option<SimDuration>| duration.map(SimDuration::as_ns);
     [
@@ -87,19 +164,38 @@ pub(crate) fn collect_measured_values(measures: &Measures) -> RunMeasurements {
     ]
 }
 
-/// If a measurement has no result, its numbers are `null`, and the field `note` explains the reason.
+/// If a measurement has no result, its numbers are `null`, and the field `note` explains the
+/// reason.
 pub(super) fn convert_measures_to_json(measures: &Measures) -> Option<Json> {
     let notes = [
-        (Measure::Durability, measures.durability.as_ref().map(|measured| &measured.note)),
-        (Measure::Staleness, measures.staleness.as_ref().map(|measured| &measured.note)),
-        (Measure::Outage, measures.outage.as_ref().map(|measured| &measured.note)),
+        (
+            Measure::Durability,
+            measures.durability.as_ref().map(|measured| &measured.note),
+        ),
+        (
+            Measure::Staleness,
+            measures.staleness.as_ref().map(|measured| &measured.note),
+        ),
+        (
+            Measure::Outage,
+            measures.outage.as_ref().map(|measured| &measured.note),
+        ),
     ];
     let cells = collect_measured_values(measures);
     let mut requested = Vec::new();
-    for (measure, note) in notes.into_iter().filter_map(|(measure, note)| Some((measure, note?))) {
-        let own = COLUMNS.iter().zip(cells).filter(|(column, _)| column.0 == measure);
+    for (measure, note) in notes
+        .into_iter()
+        .filter_map(|(measure, note)| Some((measure, note?)))
+    {
+        let own = COLUMNS
+            .iter()
+            .zip(cells)
+            .filter(|(column, _)| column.0 == measure);
         let number = |((_, _, name, _, unit), cell): (&MeasureColumn, Option<u64>)| {
-            (*name, Json::from(cell.map(|number| unit.convert_measure_to_json(number.into()))))
+            (
+                *name,
+                Json::from(cell.map(|number| unit.convert_measure_to_json(number.into()))),
+            )
         };
         let fields = own.map(number).chain([("note", Json::from(note.clone()))]);
         requested.push((measure.name(), Json::Object(fields.collect())));

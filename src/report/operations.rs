@@ -21,8 +21,12 @@ pub struct LatencySummary {
 
 impl Latencies {
     pub fn new(history: &History, operations: &[HistoryOperation]) -> Self {
-        let ok = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
-        let mut sorted: Vec<u64> = ok.filter_map(|one| calculate_operation_latency(history, one)).collect();
+        let ok = operations
+            .iter()
+            .filter(|operation| operation.outcome == Completion::Ok);
+        let mut sorted: Vec<u64> = ok
+            .filter_map(|one| calculate_operation_latency(history, one))
+            .collect();
         sorted.sort_unstable();
         Latencies(sorted)
     }
@@ -35,7 +39,8 @@ impl Latencies {
 
     pub fn calculate_mean_ns(&self) -> Option<u64> {
         let sum: u128 = self.0.iter().map(|&ns| u128::from(ns)).sum();
-        sum.checked_div(self.0.len() as u128).map(|mean| mean as u64)
+        sum.checked_div(self.0.len() as u128)
+            .map(|mean| mean as u64)
     }
 
     pub fn summarize_latencies_in_ms(&self) -> LatencySummary {
@@ -52,10 +57,18 @@ impl Latencies {
 
 fn calculate_operation_latency(history: &History, operation: &HistoryOperation) -> Option<u64> {
     let time = |index: usize| history.events[index].time;
-    Some(time(operation.returned?)?.since(time(operation.invoked)?).as_ns())
+    Some(
+        time(operation.returned?)?
+            .since(time(operation.invoked)?)
+            .as_ns(),
+    )
 }
 
-pub fn write_operations(history: &History, all: &[HistoryOperation], out: &mut impl Write) -> io::Result<()> {
+pub fn write_operations(
+    history: &History,
+    all: &[HistoryOperation],
+    out: &mut impl Write,
+) -> io::Result<()> {
     write_operations_with_shards(history, all, &[], out)
 }
 
@@ -67,7 +80,17 @@ pub fn write_operations_with_shards(
     out: &mut impl Write,
 ) -> io::Result<()> {
     let mut csv = csv::Writer::from_writer(out);
-    let names = ["process", "f", "key", "input", "output", "outcome", "invoke_ns", "return_ns", "latency_ms"];
+    let names = [
+        "process",
+        "f",
+        "key",
+        "input",
+        "output",
+        "outcome",
+        "invoke_ns",
+        "return_ns",
+        "latency_ms",
+    ];
     csv.write_record(names.into_iter().chain(shards.first().map(|_| "shard")))?;
     for (index, operation) in all.iter().enumerate() {
         let (outcome, latency_ns) = match operation.outcome {
@@ -75,14 +98,22 @@ pub fn write_operations_with_shards(
             Completion::Fail => ("fail", calculate_operation_latency(history, operation)),
             Completion::Info => ("info", None),
         };
-        let time = |index: usize| history.events[index].time.map(|time| time.as_ns().to_string());
+        let time = |index: usize| {
+            history.events[index]
+                .time
+                .map(|time| time.as_ns().to_string())
+        };
         let output = (operation.outcome == Completion::Ok).then(|| operation.output.to_string());
         // A float would round large latencies.
         let latency_ms = latency_ns.map(|ns| format!("{}.{:06}", ns / 1_000_000, ns % 1_000_000));
         let fields = [
             operation.process.to_string(),
             operation.f.to_string(),
-            operation.key.as_ref().map(Value::to_string).unwrap_or_default(),
+            operation
+                .key
+                .as_ref()
+                .map(Value::to_string)
+                .unwrap_or_default(),
             operation.input.to_string(),
             output.unwrap_or_default(),
             outcome.to_owned(),
@@ -90,7 +121,11 @@ pub fn write_operations_with_shards(
             operation.returned.and_then(time).unwrap_or_default(),
             latency_ms.unwrap_or_default(),
         ];
-        csv.write_record(fields.into_iter().chain(shards.get(index).map(u32::to_string)))?;
+        csv.write_record(
+            fields
+                .into_iter()
+                .chain(shards.get(index).map(u32::to_string)),
+        )?;
     }
     csv.flush()
 }
@@ -103,13 +138,20 @@ mod tests {
     #[test]
     fn percentile_is_the_value_at_the_nearest_rank() {
         let ten = Latencies((1..=10).map(|n| n * 100).collect());
-        assert_eq!([50, 90, 99, 100].map(|p| ten.percentile(p)), [500, 900, 1000, 1000].map(Some));
+        assert_eq!(
+            [50, 90, 99, 100].map(|p| ten.percentile(p)),
+            [500, 900, 1000, 1000].map(Some)
+        );
         assert_eq!(ten.calculate_mean_ns(), Some(550));
         let one = Latencies(vec![7_000_000]);
         assert_eq!(one.summarize_latencies_in_ms().p50, Some(7.0));
         let none = Latencies(Vec::new());
         assert_eq!(
-            (none.percentile(50), none.calculate_mean_ns(), none.summarize_latencies_in_ms().max),
+            (
+                none.percentile(50),
+                none.calculate_mean_ns(),
+                none.summarize_latencies_in_ms().max
+            ),
             (None, None, None)
         );
     }

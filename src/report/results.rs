@@ -56,7 +56,8 @@ pub struct RunResults {
     pub measures: Option<Json>,
     pub losses: Json,
     pub outages: Json,
-    /// Names the fields above that keep a number for old scripts, although the protocol does not report it.
+    /// Names the fields above that keep a number for old scripts, although the protocol does not
+    /// report it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_reported: Vec<&'static str>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -69,27 +70,39 @@ pub struct RunResults {
 /// Omits the counter `events`, which is a separate field of [`RunResults`].
 impl Serialize for Counters {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let all = self.all().flat_map(|(counter, value)| counter.names.iter().map(move |name| (name, value)));
+        let all = self
+            .all()
+            .flat_map(|(counter, value)| counter.names.iter().map(move |name| (name, value)));
         serializer.collect_map(all)
     }
 }
 
 impl Serialize for ProtocolEvents {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let all = Self::NAMES.into_iter().zip(self.list_counters().map(|(_, value)| value));
-        serializer.collect_map(all.flat_map(|(names, value)| names.iter().map(move |name| (name, value))))
+        let all = Self::NAMES
+            .into_iter()
+            .zip(self.list_counters().map(|(_, value)| value));
+        serializer
+            .collect_map(all.flat_map(|(names, value)| names.iter().map(move |name| (name, value))))
     }
 }
 
 /// Converts the name of a counter to readable text, such as `misses` to `faults skipped`.
 pub fn format_counter_name(name: &str) -> String {
     let liveness: &[&str] = &["liveness_demanded", "liveness_checked"];
-    let names = COUNTERS.iter().map(|counter| counter.names).chain(ProtocolEvents::NAMES);
-    let clearest = names.chain([liveness]).find(|names| names.contains(&name)).and_then(<[_]>::last);
+    let names = COUNTERS
+        .iter()
+        .map(|counter| counter.names)
+        .chain(ProtocolEvents::NAMES);
+    let clearest = names
+        .chain([liveness])
+        .find(|names| names.contains(&name))
+        .and_then(<[_]>::last);
     clearest.copied().unwrap_or(name).replace('_', " ")
 }
 
-/// A JSON value that keeps the order of the fields in objects. [`Value`] would sort the fields by name.
+/// A JSON value that keeps the order of the fields in objects. [`Value`] would sort the fields by
+/// name.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Json {
     Value(Value),
@@ -108,7 +121,9 @@ impl Serialize for Json {
         match self {
             Json::Value(value) => value.serialize(serializer),
             Json::List(items) => serializer.collect_seq(items),
-            Json::Object(fields) => serializer.collect_map(fields.iter().map(|(name, value)| (name, value))),
+            Json::Object(fields) => {
+                serializer.collect_map(fields.iter().map(|(name, value)| (name, value)))
+            }
         }
     }
 }
@@ -130,10 +145,16 @@ pub struct RequiredEventResult {
 
 impl RunResults {
     pub fn new(scenario: &Scenario, outcome: &Outcome, operations: &[HistoryOperation]) -> Self {
-        let meets = |want: &ExpectedVerdict| has_verdict(outcome, want.check.as_deref(), &want.verdict);
-        let sometimes = scenario.sometimes.iter().map(|event| RequiredEventResult::new(event, outcome));
+        let meets =
+            |want: &ExpectedVerdict| has_verdict(outcome, want.check.as_deref(), &want.verdict);
+        let sometimes = scenario
+            .sometimes
+            .iter()
+            .map(|event| RequiredEventResult::new(event, outcome));
         let counters = combine_protocol_counters(outcome).into_iter();
-        let counters: Vec<_> = counters.map(|(name, count)| (name, Json::from(count))).collect();
+        let counters: Vec<_> = counters
+            .map(|(name, count)| (name, Json::from(count)))
+            .collect();
         let figures = RunFigures::new(outcome);
         let [losses, outages] = figures.convert_accounts_to_json();
 
@@ -147,7 +168,11 @@ impl RunResults {
             expected: scenario.expect.as_ref().map(meets),
             sometimes: sometimes.collect(),
             checks: outcome.checks.iter().map(convert_check_to_json).collect(),
-            not_judged: outcome.not_judged.iter().map(convert_check_to_json).collect(),
+            not_judged: outcome
+                .not_judged
+                .iter()
+                .map(convert_check_to_json)
+                .collect(),
             digest: outcome.digest.to_string(),
             events: outcome.counters.events,
             sim_seconds: outcome.ended.as_secs_f64(),
@@ -161,8 +186,16 @@ impl RunResults {
             measures: convert_measures_to_json(&outcome.measures),
             losses,
             outages,
-            not_reported: figures.not_reported.iter().map(|figure| figure.name()).collect(),
-            warnings: scenario.warnings.iter().map(convert_warning_to_json).collect(),
+            not_reported: figures
+                .not_reported
+                .iter()
+                .map(|figure| figure.name())
+                .collect(),
+            warnings: scenario
+                .warnings
+                .iter()
+                .map(convert_warning_to_json)
+                .collect(),
             ..RunResults::default()
         }
     }
@@ -170,7 +203,11 @@ impl RunResults {
 
 impl RequiredEventResult {
     fn new(event: &RequiredEvent, outcome: &Outcome) -> Self {
-        let RequiredEvent { sight, check, target } = event.clone();
+        let RequiredEvent {
+            sight,
+            check,
+            target,
+        } = event.clone();
         let seen = match (&*sight, &target) {
             (name, Some(target)) => outcome
                 .node_faults
@@ -179,7 +216,12 @@ impl RequiredEventResult {
             (name, _) if VERDICTS.contains(&name) => has_verdict(outcome, check.as_deref(), name),
             (name, _) => count_event_occurrences(outcome, name).is_some_and(|count| count > 0),
         };
-        RequiredEventResult { sight, check, target: target.map(|target| target.to_string()), seen }
+        RequiredEventResult {
+            sight,
+            check,
+            target: target.map(|target| target.to_string()),
+            seen,
+        }
     }
 }
 
@@ -196,9 +238,13 @@ fn fault_matches_target(target: &Target, fault: &NodeFault) -> bool {
 }
 
 fn has_verdict(outcome: &Outcome, check: Option<&str>, verdict: &str) -> bool {
-    let Some(name) = check else { return outcome.verdict.name() == verdict };
+    let Some(name) = check else {
+        return outcome.verdict.name() == verdict;
+    };
     let mut checks = outcome.checks.iter().chain(&outcome.not_judged);
-    checks.find(|check| check.name == name).is_some_and(|check| check.verdict.name() == verdict)
+    checks
+        .find(|check| check.name == name)
+        .is_some_and(|check| check.verdict.name() == verdict)
 }
 
 fn count_event_occurrences(outcome: &Outcome, event: &str) -> Option<u64> {
@@ -220,12 +266,24 @@ fn convert_check_to_json(check: &CheckResult) -> Json {
 }
 
 pub(crate) fn convert_warning_to_json(warning: &LocatedError) -> Value {
-    let LocatedError { path, line, column, message } = warning;
+    let LocatedError {
+        path,
+        line,
+        column,
+        message,
+    } = warning;
     json!({ "path": path, "line": line, "column": column, "message": message })
 }
 
 fn convert_election_to_json(election: Election) -> Json {
-    let Election { after_crash, since, leader, elected, followed, split } = election;
+    let Election {
+        after_crash,
+        since,
+        leader,
+        elected,
+        followed,
+        split,
+    } = election;
     Json::Object(vec![
         ("after", if after_crash { "crash" } else { "start" }.into()),
         ("since_ns", since.as_ns().into()),
@@ -247,19 +305,30 @@ mod tests {
     fn create_outcome_without_faults() -> Outcome {
         let protocol = registry::PROTOCOLS[0].spec.name;
         let text = format!("protocol = \"{protocol}\"\nduration = \"2s\"\n");
-        let source = Source { path: "calm.toml", name: "calm".to_owned(), text: text.as_bytes() };
+        let source = Source {
+            path: "calm.toml",
+            name: "calm".to_owned(),
+            text: text.as_bytes(),
+        };
         let scenario = read(source, &registry::specs()).unwrap();
         registry::run(&scenario, Seed(1), &mut ())
     }
 
     fn has_event_occurred(event: &str, check: Option<&str>, outcome: &Outcome) -> bool {
-        let event = RequiredEvent { sight: event.to_owned(), check: check.map(str::to_owned), target: None };
+        let event = RequiredEvent {
+            sight: event.to_owned(),
+            check: check.map(str::to_owned),
+            target: None,
+        };
         RequiredEventResult::new(&event, outcome).seen
     }
 
     #[test]
     fn every_required_event_has_a_counter() {
-        for event in OBSERVATIONS.iter().filter(|event| !VERDICTS.contains(&event.name)) {
+        for event in OBSERVATIONS
+            .iter()
+            .filter(|event| !VERDICTS.contains(&event.name))
+        {
             assert!(
                 count_event_occurrences(&create_outcome_without_faults(), event.name).is_some(),
                 "{}",
@@ -270,16 +339,30 @@ mod tests {
 
     #[test]
     fn required_events_are_found_in_counters_and_verdicts() {
-        let counters = Counters { crashes: 2, ..Counters::default() };
-        let run = Outcome { counters, leader_terms: 1, ..create_outcome_without_faults() };
-        assert!(has_event_occurred("crashes", None, &run) && !has_event_occurred("pauses", None, &run));
+        let counters = Counters {
+            crashes: 2,
+            ..Counters::default()
+        };
+        let run = Outcome {
+            counters,
+            leader_terms: 1,
+            ..create_outcome_without_faults()
+        };
+        assert!(
+            has_event_occurred("crashes", None, &run) && !has_event_occurred("pauses", None, &run)
+        );
         assert!(!has_event_occurred("leader_change", None, &run));
         assert!(has_event_occurred(
             "leader_change",
             None,
-            &Outcome { leader_terms: 2, ..create_outcome_without_faults() }
+            &Outcome {
+                leader_terms: 2,
+                ..create_outcome_without_faults()
+            }
         ));
-        assert!(has_event_occurred("valid", None, &run) && !has_event_occurred("invalid", None, &run));
+        assert!(
+            has_event_occurred("valid", None, &run) && !has_event_occurred("invalid", None, &run)
+        );
         let check = run.checks[0].name;
         assert!(has_event_occurred("valid", Some(check), &run));
         assert!(!has_event_occurred("valid", Some("no such check"), &run));

@@ -13,7 +13,8 @@ use crate::check::{Measure, Outage, Verdict};
 use crate::history::{Completion, HistoryOperation, OutcomeCounts};
 use crate::monitor::Election;
 use crate::run::{
-    MeasurementResult, Measures, Outcome, PANIC, ReadStaleness, WriteLosses, create_scenario_for_seed,
+    MeasurementResult, Measures, Outcome, PANIC, ReadStaleness, WriteLosses,
+    create_scenario_for_seed,
 };
 use crate::scenario::Scenario;
 
@@ -26,37 +27,87 @@ pub fn summary(
 ) -> String {
     let mut text = format_run_heading(scenario, outcome, results);
     if verbose {
-        text += &format!("\n{}", format_settings(&create_scenario_for_seed(scenario, outcome.seed)));
+        text += &format!(
+            "\n{}",
+            format_settings(&create_scenario_for_seed(scenario, outcome.seed))
+        );
     }
     let figures = RunFigures::new(outcome);
     text += &format!("\n{}{}", format_checks(outcome), format_accounts(&figures));
     text += &format_measures(&outcome.measures, outcome.losses.is_some());
     text += &format!("\n{}\n", format_operation_counts(results));
-    let RunResults { events, sim_seconds, digest, .. } = results;
+    let RunResults {
+        events,
+        sim_seconds,
+        digest,
+        ..
+    } = results;
     let mut row = |label: &str, value: String| text += &format!("{label:<14}{value}\n");
     let rate = results.operations.ok as f64 / sim_seconds;
     let throughput = format!("{rate:.1} successful operations a simulated second");
-    row("throughput", if *sim_seconds == 0.0 { "the run ended at time 0".to_owned() } else { throughput });
-    row("leader terms", format_if_reported(&figures, OptionalFigure::LeaderTerms, results.leader_terms));
-    outcome.election.into_iter().for_each(|election| row("election", describe_election(election)));
+    row(
+        "throughput",
+        if *sim_seconds == 0.0 {
+            "the run ended at time 0".to_owned()
+        } else {
+            throughput
+        },
+    );
+    row(
+        "leader terms",
+        format_if_reported(&figures, OptionalFigure::LeaderTerms, results.leader_terms),
+    );
+    outcome
+        .election
+        .into_iter()
+        .for_each(|election| row("election", describe_election(election)));
     if !results.sometimes.is_empty() {
         row("sometimes", format_expected_events(results));
     }
-    let wall = results.wall_seconds.map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
-    row("run", format!("{events} events in {sim_seconds:.3} simulated seconds{wall}, digest {digest}"));
+    let wall = results
+        .wall_seconds
+        .map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
+    row(
+        "run",
+        format!("{events} events in {sim_seconds:.3} simulated seconds{wall}, digest {digest}"),
+    );
     text += &format_protocol_counters(outcome, &figures, verbose);
     text += &format!("\n{}", format_counters(outcome, results, verbose));
-    let successful = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
-    let completed = successful.filter_map(|operation| outcome.history.events[operation.returned?].time);
+    let successful = operations
+        .iter()
+        .filter(|operation| operation.outcome == Completion::Ok);
+    let completed =
+        successful.filter_map(|operation| outcome.history.events[operation.returned?].time);
     let violation = outcome.checks.iter().filter_map(|check| check.at).min();
-    let timeline = draw_timeline(outcome.ended, &completed.collect::<Vec<_>>(), &outcome.strikes, violation);
-    let violation = outcome.report.first_impossible.as_ref().map(|_| outcome.report.format_report());
-    let sections = [Some(timeline).filter(|timeline| !timeline.is_empty()), violation];
-    text.extend(sections.into_iter().flatten().map(|section| format!("\n{section}")));
+    let timeline = draw_timeline(
+        outcome.ended,
+        &completed.collect::<Vec<_>>(),
+        &outcome.strikes,
+        violation,
+    );
+    let violation = outcome
+        .report
+        .first_impossible
+        .as_ref()
+        .map(|_| outcome.report.format_report());
+    let sections = [
+        Some(timeline).filter(|timeline| !timeline.is_empty()),
+        violation,
+    ];
+    text.extend(
+        sections
+            .into_iter()
+            .flatten()
+            .map(|section| format!("\n{section}")),
+    );
     text
 }
 
-pub fn format_panic_summary(scenario: &Scenario, outcome: &Outcome, results: &RunResults) -> String {
+pub fn format_panic_summary(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    results: &RunResults,
+) -> String {
     let RunResults { events, digest, .. } = results;
     format_run_heading(scenario, outcome, results)
         + &format!("\n{}", format_checks(outcome))
@@ -65,12 +116,20 @@ pub fn format_panic_summary(scenario: &Scenario, outcome: &Outcome, results: &Ru
 }
 
 pub fn format_failed_checks(outcome: &Outcome) -> String {
-    let lines = outcome.checks.iter().filter(|check| check.verdict == Verdict::Invalid).map(|check| {
-        // The message of a panic may have several lines, which are not meant as a list.
-        let separator = if check.name == PANIC { " " } else { "\n  " };
-        let detail = check.detail.as_deref().unwrap_or_default().replace('\n', separator);
-        format!("{}: {detail}\n", style_text(BAD, check.name))
-    });
+    let lines = outcome
+        .checks
+        .iter()
+        .filter(|check| check.verdict == Verdict::Invalid)
+        .map(|check| {
+            // The message of a panic may have several lines, which are not meant as a list.
+            let separator = if check.name == PANIC { " " } else { "\n  " };
+            let detail = check
+                .detail
+                .as_deref()
+                .unwrap_or_default()
+                .replace('\n', separator);
+            format!("{}: {detail}\n", style_text(BAD, check.name))
+        });
     lines.collect()
 }
 
@@ -78,13 +137,26 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
     let (RunResults { protocol, seed, .. }, nodes) = (results, scenario.nodes);
     let name = style_text(HEADING, escape_for_terminal(&results.scenario));
     let mut text = format!("{name}: {protocol}, {nodes} nodes, seed {seed}\n");
-    text.extend(scenario.description.iter().map(|description| escape_for_terminal(description) + "\n"));
+    text.extend(
+        scenario
+            .description
+            .iter()
+            .map(|description| escape_for_terminal(description) + "\n"),
+    );
     if let Some(swarm) = &scenario.swarm {
         let mut kinds = swarm.select_fault_kinds(outcome.seed);
         let mut seen = BTreeSet::new();
         kinds.retain(|kind| seen.insert(*kind));
-        kinds.extend(swarm.selects_faults_at_moments(outcome.seed).then_some("faults at critical moments"));
-        let kinds = if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") };
+        kinds.extend(
+            swarm
+                .selects_faults_at_moments(outcome.seed)
+                .then_some("faults at critical moments"),
+        );
+        let kinds = if kinds.is_empty() {
+            "none".to_owned()
+        } else {
+            kinds.join(", ")
+        };
         text += &format!("faults selected by this seed: {kinds}\n");
     }
     if !results.set.is_empty() {
@@ -95,13 +167,24 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
 
 fn format_settings(scenario: &Scenario) -> String {
     let mut text = format!("{}\n", style_text(HEADING, "settings"));
-    for table in scenario.tables.iter().filter(|table| table.settings.iter().next().is_some()) {
+    for table in scenario
+        .tables
+        .iter()
+        .filter(|table| table.settings.iter().next().is_some())
+    {
         if !table.header.is_empty() {
             text += &format!("  {}\n", style_text(HEADING, &table.header));
         }
         for (key, value) in table.list_merged_settings() {
-            let (line, is_set) = (format!("{key} = {value}"), table.settings.is_set_by_scenario(key));
-            let line = if is_set { line } else { style_text(FAINT, line + "  # default") };
+            let (line, is_set) = (
+                format!("{key} = {value}"),
+                table.settings.is_set_by_scenario(key),
+            );
+            let line = if is_set {
+                line
+            } else {
+                style_text(FAINT, line + "  # default")
+            };
             text += &format!("  {line}\n");
         }
     }
@@ -117,11 +200,17 @@ fn format_checks(outcome: &Outcome) -> String {
     // Further lines of a detail begin below its first line.
     let line_break = format!("\n  {:width$}  {:VERDICT_WIDTH$}  ", "", "");
     for (index, check) in all().enumerate() {
-        let detail = check.detail.as_ref().map(|detail| detail.replace('\n', &line_break));
+        let detail = check
+            .detail
+            .as_ref()
+            .map(|detail| detail.replace('\n', &line_break));
         let detail = detail.map_or(String::new(), |detail| format!("  {detail}"));
         let pad = if detail.is_empty() { 0 } else { VERDICT_WIDTH };
         let verdict = match index < outcome.checks.len() {
-            true => style_text(choose_verdict_style(check.verdict), format!("{:pad$}", check.verdict)),
+            true => style_text(
+                choose_verdict_style(check.verdict),
+                format!("{:pad$}", check.verdict),
+            ),
             false => " ".repeat(pad),
         };
         text += &format!("  {:width$}  {verdict}{detail}\n", check.name);
@@ -131,11 +220,25 @@ fn format_checks(outcome: &Outcome) -> String {
 
 /// If the report has an account of losses, the measure `durability` does not repeat its figures.
 fn format_measures(measures: &Measures, has_loss_account: bool) -> String {
-    let describe_durability = if has_loss_account { describe_other_anomalies } else { describe_write_losses };
-    let lines = format_measure(Measure::Durability, measures.durability.as_ref(), describe_durability)
-        + &format_measure(Measure::Staleness, measures.staleness.as_ref(), describe_read_staleness)
-        + &format_measure(Measure::Outage, measures.outage.as_ref(), describe_outage);
-    if lines.is_empty() { lines } else { format!("{}\n{lines}", style_text(HEADING, "measures")) }
+    let describe_durability = if has_loss_account {
+        describe_other_anomalies
+    } else {
+        describe_write_losses
+    };
+    let lines = format_measure(
+        Measure::Durability,
+        measures.durability.as_ref(),
+        describe_durability,
+    ) + &format_measure(
+        Measure::Staleness,
+        measures.staleness.as_ref(),
+        describe_read_staleness,
+    ) + &format_measure(Measure::Outage, measures.outage.as_ref(), describe_outage);
+    if lines.is_empty() {
+        lines
+    } else {
+        format!("{}\n{lines}", style_text(HEADING, "measures"))
+    }
 }
 
 fn format_measure<T>(
@@ -143,7 +246,9 @@ fn format_measure<T>(
     result: Option<&MeasurementResult<T>>,
     words: fn(&T) -> String,
 ) -> String {
-    let Some(MeasurementResult { found, note }) = result else { return String::new() };
+    let Some(MeasurementResult { found, note }) = result else {
+        return String::new();
+    };
     let text = match (found.as_ref().map(words), note) {
         (Some(text), Some(note)) => format!("{text}; {note}"),
         (Some(text), None) => text,
@@ -154,33 +259,51 @@ fn format_measure<T>(
 
 /// Without an account of losses, the counts come from the history alone.
 fn describe_write_losses(found: &WriteLosses) -> String {
-    let WriteLosses { acknowledged, lost, dirty_reads, .. } = found;
+    let WriteLosses {
+        acknowledged,
+        lost,
+        dirty_reads,
+        ..
+    } = found;
     let others = describe_other_anomalies(found);
     format!(
-        "at least {lost} of {acknowledged} acknowledged writes lost, dirty reads at least {dirty_reads}; {others}"
+        "at least {lost} of {acknowledged} acknowledged writes lost, dirty reads at least \
+         {dirty_reads}; {others}"
     )
 }
 
 fn describe_other_anomalies(found: &WriteLosses) -> String {
-    let WriteLosses { unread, resurrected, failed_seen, .. } = found;
+    let WriteLosses {
+        unread,
+        resurrected,
+        failed_seen,
+        ..
+    } = found;
     format!(
-        "writes never read afterwards {unread}, resurrected {resurrected}, failed but present {failed_seen}"
+        "writes never read afterwards {unread}, resurrected {resurrected}, failed but present \
+         {failed_seen}"
     )
 }
 
 fn describe_read_staleness(found: &ReadStaleness) -> String {
     let mut text = format!("{} of {} reads stale", found.stale, found.reads);
     if found.stale > 0 {
-        let time = found.time_behind.map_or(String::new(), |time| format!("{time} and "));
+        let time = found
+            .time_behind
+            .map_or(String::new(), |time| format!("{time} and "));
         let versions = pluralize(found.versions_behind, "version", "versions");
         text += &format!(", at worst {time}{versions} behind");
     }
-    text + &found.delta.map_or(String::new(), |delta| format!("; Δ is {delta}"))
+    text + &found
+        .delta
+        .map_or(String::new(), |delta| format!("; Δ is {delta}"))
 }
 
 fn describe_outage(found: &Outage) -> String {
     let longest = |time: Option<SimDuration>, kind: &str| {
-        time.map_or(format!("; no {kind} was requested"), |time| format!(", no {kind} for {time}"))
+        time.map_or(format!("; no {kind} was requested"), |time| {
+            format!(", no {kind} for {time}")
+        })
     };
     let (writes, reads) = (longest(found.writes, "write"), longest(found.reads, "read"));
     format!("no operation completed for {}{writes}{reads}", found.total)
@@ -190,8 +313,17 @@ fn format_operation_counts(results: &RunResults) -> Table {
     let OutcomeCounts { ok, fail, info } = results.operations;
     let mut table = Table::default();
     table.add_heading("", ["total", "ok", "fail", "info"]);
-    table.add_row("operations", [ok + fail + info, ok, fail, info].map(|count| count.to_string()));
-    let LatencySummary { mean, p50, p90, p99, max } = results.latency_ms;
+    table.add_row(
+        "operations",
+        [ok + fail + info, ok, fail, info].map(|count| count.to_string()),
+    );
+    let LatencySummary {
+        mean,
+        p50,
+        p90,
+        p99,
+        max,
+    } = results.latency_ms;
     if mean.is_some() {
         table.add_heading("", ["mean", "p50", "p90", "p99", "max"]);
         let latencies = [mean, p50, p90, p99, max].into_iter().flatten();
@@ -200,25 +332,64 @@ fn format_operation_counts(results: &RunResults) -> Table {
     table
 }
 
-fn describe_election(Election { after_crash, leader, elected, followed, split, .. }: Election) -> String {
-    let after = if after_crash { "the leader crashed" } else { "the start" };
-    let split = if split == Some(true) { "; votes were split in the first term" } else { "" };
-    let Some((leader, time)) = leader.zip(elected) else { return format!("no leader after {after}{split}") };
+fn describe_election(
+    Election {
+        after_crash,
+        leader,
+        elected,
+        followed,
+        split,
+        ..
+    }: Election,
+) -> String {
+    let after = if after_crash {
+        "the leader crashed"
+    } else {
+        "the start"
+    };
+    let split = if split == Some(true) {
+        "; votes were split in the first term"
+    } else {
+        ""
+    };
+    let Some((leader, time)) = leader.zip(elected) else {
+        return format!("no leader after {after}{split}");
+    };
     let never = "never followed by all nodes".to_owned();
     let followed = followed.map_or(never, |time| format!("followed by all nodes after {time}"));
-    format!("n{} elected {time} after {after}, {followed}{split}", leader.0)
+    format!(
+        "n{} elected {time} after {after}, {followed}{split}",
+        leader.0
+    )
 }
 
 fn format_expected_events(results: &RunResults) -> String {
-    let event = |RequiredEventResult { sight, check, target, seen }: &RequiredEventResult| {
-        let of = check.as_ref().or(target.as_ref()).map_or(String::new(), |name| format!(" of {name}"));
+    let event = |RequiredEventResult {
+                     sight,
+                     check,
+                     target,
+                     seen,
+                 }: &RequiredEventResult| {
+        let of = check
+            .as_ref()
+            .or(target.as_ref())
+            .map_or(String::new(), |name| format!(" of {name}"));
         format!("{sight}{of} {}", if *seen { "seen" } else { "not seen" })
     };
-    results.sometimes.iter().map(event).collect::<Vec<_>>().join(", ")
+    results
+        .sometimes
+        .iter()
+        .map(event)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 fn format_if_reported(figures: &RunFigures, figure: OptionalFigure, value: u64) -> String {
-    if figures.reports(figure) { value.to_string() } else { NOT_REPORTED.to_owned() }
+    if figures.reports(figure) {
+        value.to_string()
+    } else {
+        NOT_REPORTED.to_owned()
+    }
 }
 
 /// Only the verbose text has the counters that are 0.
@@ -227,7 +398,12 @@ fn format_protocol_counters(outcome: &Outcome, figures: &RunFigures, verbose: bo
     if figures.reports(OptionalFigure::ProtocolEvents) {
         counters.extend(outcome.protocol_events.list_counters());
     }
-    counters.extend(figures.protocol_counters.iter().map(|(name, count)| (name.as_str(), *count)));
+    counters.extend(
+        figures
+            .protocol_counters
+            .iter()
+            .map(|(name, count)| (name.as_str(), *count)),
+    );
     counters.retain(|(name, count)| (verbose || *count > 0) && !repeats_account(name));
     if counters.is_empty() {
         return String::new();
@@ -236,7 +412,10 @@ fn format_protocol_counters(outcome: &Outcome, figures: &RunFigures, verbose: bo
     let mut table = Table::default();
     table.add_heading("protocol counters", ["count"]);
     for (name, count) in counters {
-        table.add_row(&format!("  {}", format_counter_name(name)), [count.to_string()]);
+        table.add_row(
+            &format!("  {}", format_counter_name(name)),
+            [count.to_string()],
+        );
     }
     format!("\n{table}")
 }
@@ -244,7 +423,11 @@ fn format_protocol_counters(outcome: &Outcome, figures: &RunFigures, verbose: bo
 fn format_counters(outcome: &Outcome, results: &RunResults, verbose: bool) -> String {
     if !verbose && results.faults.faults().all(|(_, count)| count == 0) {
         let has_admin_command = outcome.strikes.iter().any(|fault| fault.kind == "admin");
-        let reason = if has_admin_command { "; admin commands have no counter" } else { "" };
+        let reason = if has_admin_command {
+            "; admin commands have no counter"
+        } else {
+            ""
+        };
         let text = style_text(FAINT, format!("all are 0{reason}"));
         return format!("{}  {text}\n", style_text(HEADING, "fault counters"));
     }
@@ -278,13 +461,29 @@ mod tests {
     use crate::scenario::{Source, read};
 
     fn parse_scenario(text: &str) -> Scenario {
-        let source = Source { path: "a.toml", name: "a".to_owned(), text: text.as_bytes() };
+        let source = Source {
+            path: "a.toml",
+            name: "a".to_owned(),
+            text: text.as_bytes(),
+        };
         read(source, &registry::specs()).unwrap()
     }
 
-    const TEXT: &str = "protocol = \"raft\"\nseed = 7\n[[network.link]]\nfrom = [0]\nloss = 0.5\n\
-        [clients]\nkeys = 9\n[raft]\nelection_timeout_min = \"200ms\"\n[[faults]]\nkind = \"partition\"\n\
-        isolate = \"leader\"\nat = \"1s\"\n[expect]\nverdict = \"valid\"\n";
+    const TEXT: &str = "protocol = \"raft\"\n\
+         seed = 7\n\
+         [[network.link]]\n\
+         from = [0]\n\
+         loss = 0.5\n\
+         [clients]\n\
+         keys = 9\n\
+         [raft]\n\
+         election_timeout_min = \"200ms\"\n\
+         [[faults]]\n\
+         kind = \"partition\"\n\
+         isolate = \"leader\"\n\
+         at = \"1s\"\n\
+         [expect]\n\
+         verdict = \"valid\"\n";
 
     #[test]
     fn printed_settings_can_be_read_as_the_same_scenario() {
@@ -297,9 +496,11 @@ mod tests {
             (&again.faults, &again.expect, again.seed),
             (&original.faults, &original.expect, original.seed)
         );
-        for line in
-            ["  keys = 9\n", "  election_timeout_min = \"200ms\"\n", "  service_time = \"0s\"  # default\n"]
-        {
+        for line in [
+            "  keys = 9\n",
+            "  election_timeout_min = \"200ms\"\n",
+            "  service_time = \"0s\"  # default\n",
+        ] {
             assert!(printed.contains(line), "{line}: {printed}");
         }
     }
@@ -309,7 +510,11 @@ mod tests {
         let check = |text: &str, section: &Section| {
             let printed = strip_str(&format_settings(&parse_scenario(text))).to_string();
             for key in section.keys.iter().filter(|key| key.default.is_some()) {
-                assert!(printed.contains(&format!("  {} = ", key.name)), "{}: {printed}", key.name);
+                assert!(
+                    printed.contains(&format!("  {} = ", key.name)),
+                    "{}: {printed}",
+                    key.name
+                );
             }
         };
         let specs = registry::specs();
@@ -338,30 +543,46 @@ mod tests {
     #[test]
     fn admin_commands_have_no_fault_counter() {
         let text = |faults: &str| {
-            let scenario = parse_scenario(&format!("protocol = \"raft\"\nduration = \"1s\"\n{faults}"));
+            let scenario =
+                parse_scenario(&format!("protocol = \"raft\"\nduration = \"1s\"\n{faults}"));
             let outcome = registry::run(&scenario, scenario.seed, &mut ());
             let results = RunResults::new(&scenario, &outcome, &[]);
             strip_str(&format_counters(&outcome, &results, false)).to_string()
         };
         assert_eq!(text(""), "fault counters  all are 0\n");
-        let campaign = "[[faults]]\nkind = \"admin\"\ncommand = \"campaign\"\ntarget = 1\nat = \"500ms\"\n";
-        assert_eq!(text(campaign), "fault counters  all are 0; admin commands have no counter\n");
+        let campaign =
+            "[[faults]]\nkind = \"admin\"\ncommand = \"campaign\"\ntarget = 1\nat = \"500ms\"\n";
+        assert_eq!(
+            text(campaign),
+            "fault counters  all are 0; admin commands have no counter\n"
+        );
     }
 
     fn create_measurement_result<T>(found: T) -> Option<MeasurementResult<T>> {
-        Some(MeasurementResult { found: Some(found), note: None })
+        Some(MeasurementResult {
+            found: Some(found),
+            note: None,
+        })
     }
 
     #[test]
     fn unknown_measures_are_null_in_json() {
         let why = || Some("no operation completed".to_owned());
-        let measures =
-            Measures { outage: Some(MeasurementResult { found: None, note: why() }), ..Measures::default() };
+        let measures = Measures {
+            outage: Some(MeasurementResult {
+                found: None,
+                note: why(),
+            }),
+            ..Measures::default()
+        };
         let json = serde_json::to_string(&convert_measures_to_json(&measures).unwrap()).unwrap();
         let expected = r#"{"outage":{"total_ms":null,"writes_ms":null,"reads_ms":null,"note":"no operation completed"}}"#;
         assert_eq!(json, expected);
         let text = super::format_measures(&measures, false);
-        assert!(text.ends_with("\n  outage      not known: no operation completed\n"), "{text}");
+        assert!(
+            text.ends_with("\n  outage      not known: no operation completed\n"),
+            "{text}"
+        );
         assert_eq!(
             (
                 convert_measures_to_json(&Measures::default()),
@@ -381,7 +602,11 @@ mod tests {
             versions_behind: 3,
             delta: None,
         };
-        let outage = Outage { total: us(20), writes: Some(us(2_000_000)), reads: None };
+        let outage = Outage {
+            total: us(20),
+            writes: Some(us(2_000_000)),
+            reads: None,
+        };
         let measures = Measures {
             durability: None,
             staleness: create_measurement_result(lags),
@@ -389,14 +614,18 @@ mod tests {
         };
         let json = serde_json::to_value(convert_measures_to_json(&measures).unwrap()).unwrap();
         assert_eq!(
-            (&json["staleness"]["time_behind_ms"], &json["outage"]["total_ms"]),
+            (
+                &json["staleness"]["time_behind_ms"],
+                &json["outage"]["total_ms"]
+            ),
             (&1.5.into(), &0.02.into())
         );
         assert!(json["staleness"]["delta_ms"].is_null() && json["outage"]["reads_ms"].is_null());
         let text = super::format_measures(&measures, false);
         for line in [
             "  staleness   2 of 9 reads stale, at worst 1.5ms and 3 versions behind\n",
-            "  outage      no operation completed for 20us, no write for 2s; no read was requested\n",
+            "  outage      no operation completed for 20us, no write for 2s; no read was \
+             requested\n",
         ] {
             assert!(text.contains(line), "{text}");
         }

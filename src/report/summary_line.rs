@@ -4,14 +4,16 @@ use super::accounts::describe_lost_writes;
 use super::figures::{FigureField, FigureGroup, RunFigures};
 use crate::base::SimTime;
 use crate::check::{
-    ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, Report, Staleness, Verdict,
+    ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, Report, Staleness,
+    Verdict,
 };
 use crate::run::{CheckResult, LIMITS, LIVENESS, Outcome, PANIC};
 
 /// Commands print the full reason for the verdict above the summary line.
 const MAX_LENGTH: usize = 140;
 
-/// Unless a check found a violation, the line also names lost writes and an outage that lasts to the end.
+/// Unless a check found a violation, the line also names lost writes and an outage that lasts to
+/// the end.
 pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
     let verdict = summarize_verdict(outcome, expected);
     if outcome.verdict == Verdict::Invalid {
@@ -19,16 +21,23 @@ pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
     }
 
     let figures = RunFigures::new(outcome);
-    let losses =
-        describe_lost_writes(&figures).filter(|_| outcome.losses.is_some_and(|losses| losses.lost > 0));
+    let losses = describe_lost_writes(&figures)
+        .filter(|_| outcome.losses.is_some_and(|losses| losses.lost > 0));
     let checks = outcome.checks.iter();
-    let levels: Vec<&str> =
-        checks.map(|check| check.name).filter(|name| is_consistency_check(name)).collect();
-    surround_verdict(losses.as_deref(), &levels, &verdict, describe_ongoing_outage(&figures).as_deref())
+    let levels: Vec<&str> = checks
+        .map(|check| check.name)
+        .filter(|name| is_consistency_check(name))
+        .collect();
+    surround_verdict(
+        losses.as_deref(),
+        &levels,
+        &verdict,
+        describe_ongoing_outage(&figures).as_deref(),
+    )
 }
 
-/// Puts the losses before the sentence `verdict`, and an outage after it. `levels` has the names of the
-/// consistency checks, which did not notice the losses or permit them.
+/// Puts the losses before the sentence `verdict`, and an outage after it. `levels` has the names of
+/// the consistency checks, which did not notice the losses or permit them.
 pub(crate) fn surround_verdict(
     losses: Option<&str>,
     levels: &[&str],
@@ -37,7 +46,10 @@ pub(crate) fn surround_verdict(
 ) -> String {
     let mut sentences = Vec::new();
     if let Some(losses) = losses {
-        sentences.push(format_sentence(&format!("{losses}; {}", describe_checked_levels(levels))));
+        sentences.push(format_sentence(&format!(
+            "{losses}; {}",
+            describe_checked_levels(levels)
+        )));
     }
     sentences.push(verdict.to_owned());
     sentences.extend(outage.map(format_sentence));
@@ -54,43 +66,83 @@ pub(crate) fn describe_checked_levels(levels: &[&str]) -> String {
 
 fn format_sentence(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).chain(['.']).collect()
+    letters
+        .next()
+        .into_iter()
+        .flat_map(char::to_uppercase)
+        .chain(letters)
+        .chain(['.'])
+        .collect()
 }
 
 fn describe_ongoing_outage(figures: &RunFigures) -> Option<String> {
-    let ongoing =
-        FigureGroup::OPERATIONS.iter().filter(|(group, _)| figures.is_set(*group, FigureField::Ongoing));
+    let ongoing = FigureGroup::OPERATIONS
+        .iter()
+        .filter(|(group, _)| figures.is_set(*group, FigureField::Ongoing));
     let operations: Vec<&str> = ongoing.map(|(_, operations)| *operations).collect();
-    (!operations.is_empty())
-        .then(|| format!("an outage of {} lasted to the end of the run", operations.join(" and ")))
+    (!operations.is_empty()).then(|| {
+        format!(
+            "an outage of {} lasted to the end of the run",
+            operations.join(" and ")
+        )
+    })
 }
 
 fn is_consistency_check(name: &str) -> bool {
-    let mut promises = ConsistencyPromise::names().into_iter().filter_map(ConsistencyPromise::from_name);
+    let mut promises = ConsistencyPromise::names()
+        .into_iter()
+        .filter_map(ConsistencyPromise::from_name);
     promises.any(|promise| promise.find_check_name() == name)
 }
 
-/// Returns the time of a violation, unless the detail states it, as that of an invariant or a panic does.
+/// Returns the time of a violation, unless the detail states it, as that of an invariant or a panic
+/// does.
 fn find_unstated_time(check: &CheckResult) -> Option<SimTime> {
-    check.at.filter(|_| check.name == LIVENESS || is_consistency_check(check.name))
+    check
+        .at
+        .filter(|_| check.name == LIVENESS || is_consistency_check(check.name))
 }
 
 /// Returns one line with the check, the time and the whole detail of a violation.
 pub(crate) fn format_violation_reason(check: &CheckResult) -> String {
     let at = find_unstated_time(check).map_or(String::new(), |at| format!("at {at}: "));
-    let lines: Vec<&str> = check.detail.as_deref().unwrap_or_default().lines().map(str::trim).collect();
+    let lines: Vec<&str> = check
+        .detail
+        .as_deref()
+        .unwrap_or_default()
+        .lines()
+        .map(str::trim)
+        .collect();
     let separator = if check.name == PANIC { " " } else { "; " };
     format!("{}: {at}{}", check.name, lines.join(separator))
 }
 
 fn summarize_verdict(outcome: &Outcome, expected: Option<bool>) -> String {
-    match (outcome.verdict, outcome.checks.iter().find(|check| check.verdict == outcome.verdict)) {
+    match (
+        outcome.verdict,
+        outcome
+            .checks
+            .iter()
+            .find(|check| check.verdict == outcome.verdict),
+    ) {
         (Verdict::Valid, _) => summarize_valid_run(outcome, expected),
         (Verdict::Invalid, Some(check)) => summarize_violation(check, expected),
-        (Verdict::Unknown, Some(CheckResult { name: LIMITS, detail, .. })) => {
-            format!("Stopped early: {}.", detail.as_deref().unwrap_or("a limit was reached"))
+        (
+            Verdict::Unknown,
+            Some(CheckResult {
+                name: LIMITS,
+                detail,
+                ..
+            }),
+        ) => {
+            format!(
+                "Stopped early: {}.",
+                detail.as_deref().unwrap_or("a limit was reached")
+            )
         }
-        (Verdict::Unknown, Some(one)) => format_inconclusive_result(one.detail.as_deref().or(Some(one.name))),
+        (Verdict::Unknown, Some(one)) => {
+            format_inconclusive_result(one.detail.as_deref().or(Some(one.name)))
+        }
         (_, None) => format!("The run is {}.", outcome.verdict),
     }
 }
@@ -103,17 +155,24 @@ pub fn summarize_history(report: &Report) -> String {
             format!("No violation in {operations} on {keys}.")
         }
         (Verdict::Valid, _) => format!("No violation in {operations}: every order is legal."),
-        (Verdict::Invalid, Some(first)) => format!("Violation: no order of the operations explains {first}."),
+        (Verdict::Invalid, Some(first)) => {
+            format!("Violation: no order of the operations explains {first}.")
+        }
         (Verdict::Invalid, None) => "Violation: no order explains all operations.".to_owned(),
         (Verdict::Unknown, _) => format_inconclusive_result(report.note.as_deref()),
     }
 }
 
 pub fn summarize_level_result(finding: &LevelResult, operations: u64) -> String {
-    let (level, operations) = (finding.level, pluralize(operations, "operation", "operations"));
+    let (level, operations) = (
+        finding.level,
+        pluralize(operations, "operation", "operations"),
+    );
     match (finding.verdict, finding.examples.first()) {
         (Verdict::Valid, _) => format!("Satisfied: {level} ({operations})."),
-        (Verdict::Invalid, Some(first)) => format!("Violated: {level}: {}.", shorten_reason(&first.story)),
+        (Verdict::Invalid, Some(first)) => {
+            format!("Violated: {level}: {}.", shorten_reason(&first.story))
+        }
         (Verdict::Invalid, None) => format!("Violated: {level}."),
         (Verdict::Unknown, _) => format_inconclusive_result(finding.note.as_deref()),
     }
@@ -124,8 +183,16 @@ pub fn summarize_strongest_levels(ladder: &ConsistencyReport, operations: u64) -
     let operations = pluralize(operations, "operation", "operations");
     match (&strongest[..], ladder.find_weakest_unsatisfied_level()) {
         (kept, Some(next)) => {
-            let verdict = if next.verdict == Verdict::Unknown { "Unknown" } else { "Violated" };
-            format!("Satisfied: {} ({operations}). {verdict}: {}.", kept.join(", "), next.level)
+            let verdict = if next.verdict == Verdict::Unknown {
+                "Unknown"
+            } else {
+                "Violated"
+            };
+            format!(
+                "Satisfied: {} ({operations}). {verdict}: {}.",
+                kept.join(", "),
+                next.level
+            )
         }
         (kept, None) => format!("Satisfied: {} ({operations}).", kept.join(", ")),
     }
@@ -133,14 +200,18 @@ pub fn summarize_strongest_levels(ladder: &ConsistencyReport, operations: u64) -
 
 /// A history can hide losses, so the numbers are lower bounds.
 pub fn summarize_durability(found: &Durability) -> String {
-    let acknowledged = pluralize(found.acknowledged, "acknowledged write", "acknowledged writes");
+    let acknowledged = pluralize(
+        found.acknowledged,
+        "acknowledged write",
+        "acknowledged writes",
+    );
     let [lost, dirty, unwritten] = [&found.lost, &found.dirty, &found.unexpected].map(Vec::len);
 
     match (found.verdict, &found.note) {
         (Verdict::Valid, _) => format!("No read shows a loss among {acknowledged}."),
         (Verdict::Invalid, _) => format!(
-            "Lost: at least {lost} of {acknowledged}; dirty reads: at least {dirty}; reads of unwritten values: \
-             {unwritten}."
+            "Lost: at least {lost} of {acknowledged}; dirty reads: at least {dirty}; reads of \
+             unwritten values: {unwritten}."
         ),
         (Verdict::Unknown, Some(why)) if found.reads > 0 => format!("Inconclusive: {why}."),
         (Verdict::Unknown, _) => format!("Inconclusive: no read covers the {acknowledged}."),
@@ -151,9 +222,15 @@ pub fn summarize_staleness(found: &Staleness) -> (Verdict, String) {
     let reads = pluralize(found.reads, "read was", "reads were");
     let impossible = pluralize(found.impossible, "read", "reads");
     match (found.impossible, found.reads) {
-        (0, 0) => (Verdict::Unknown, "Inconclusive: no read has a known value.".to_owned()),
+        (0, 0) => (
+            Verdict::Unknown,
+            "Inconclusive: no read has a known value.".to_owned(),
+        ),
         (0, _) => (Verdict::Valid, format!("{} of {reads} stale.", found.stale)),
-        _ => (Verdict::Invalid, format!("Violation: {impossible} returned a value that was never written.")),
+        _ => (
+            Verdict::Invalid,
+            format!("Violation: {impossible} returned a value that was never written."),
+        ),
     }
 }
 
@@ -168,7 +245,11 @@ fn summarize_valid_run(outcome: &Outcome, expected: Option<bool>) -> String {
     let mut parts = vec![pluralize(outcome.operations.ok, "operation", "operations")];
     let occurred = events.into_iter().filter(|(count, ..)| *count > 0);
     parts.extend(occurred.map(|(count, one, many)| pluralize(count, one, many)));
-    let against = if expected == Some(false) { ", though one was expected" } else { "" };
+    let against = if expected == Some(false) {
+        ", though one was expected"
+    } else {
+        ""
+    };
     format!("No violation in {}{against}.", parts.join(", "))
 }
 
@@ -180,12 +261,22 @@ fn summarize_violation(check: &CheckResult, expected: Option<bool>) -> String {
     let when = find_unstated_time(check).map_or(String::new(), |at| format!(" at {at}"));
     // The first line of a detail has the reason. The report above has the other lines.
     let detail = detail.lines().next().unwrap_or_default();
-    let met = if expected == Some(true) { ", as expected" } else { "" };
-    format!("Violation{when}{met}: {}", shorten_reason(&format!("{}: {detail}", check.name)))
+    let met = if expected == Some(true) {
+        ", as expected"
+    } else {
+        ""
+    };
+    format!(
+        "Violation{when}{met}: {}",
+        shorten_reason(&format!("{}: {detail}", check.name))
+    )
 }
 
 fn format_inconclusive_result(note: Option<&str>) -> String {
-    format!("Inconclusive: {}.", shorten_reason(note.unwrap_or("no reason is known")))
+    format!(
+        "Inconclusive: {}.",
+        shorten_reason(note.unwrap_or("no reason is known"))
+    )
 }
 
 pub fn pluralize(count: u64, one: &str, many: &str) -> String {
@@ -194,7 +285,9 @@ pub fn pluralize(count: u64, one: &str, many: &str) -> String {
 
 fn shorten_reason(text: &str) -> String {
     let text = text.replace('\n', " ");
-    let Some((end, _)) = text.char_indices().nth(MAX_LENGTH) else { return text };
+    let Some((end, _)) = text.char_indices().nth(MAX_LENGTH) else {
+        return text;
+    };
     format!("{} …", text[..end].trim_end())
 }
 
@@ -209,17 +302,36 @@ mod tests {
     use crate::scenario::{Source, read};
 
     fn simulate_run_with_pause_fault() -> Outcome {
-        let text = b"protocol = \"raft\"\nduration = \"1s\"\n[[faults]]\nkind = \"pause\"\ntarget = 0\n\
+        let text =
+            b"protocol = \"raft\"\nduration = \"1s\"\n[[faults]]\nkind = \"pause\"\ntarget = 0\n\
             at = \"500ms\"\nfor = \"1ms\"";
-        let source = Source { path: "test.toml", name: "test".to_owned(), text };
+        let source = Source {
+            path: "test.toml",
+            name: "test".to_owned(),
+            text,
+        };
         let scenario = read(source, &registry::specs()).unwrap();
         registry::run(&scenario, Seed(1), &mut ())
     }
 
-    fn create_test_outcome(verdict: Verdict, name: &'static str, detail: &str, at: Option<u64>) -> Outcome {
+    fn create_test_outcome(
+        verdict: Verdict,
+        name: &'static str,
+        detail: &str,
+        at: Option<u64>,
+    ) -> Outcome {
         let at = at.map(SimTime::from_ns);
-        let check = CheckResult { name, verdict, detail: Some(detail.to_owned()), at };
-        Outcome { verdict, checks: vec![check], ..simulate_run_with_pause_fault() }
+        let check = CheckResult {
+            name,
+            verdict,
+            detail: Some(detail.to_owned()),
+            at,
+        };
+        Outcome {
+            verdict,
+            checks: vec![check],
+            ..simulate_run_with_pause_fault()
+        }
     }
 
     #[test]
@@ -229,19 +341,34 @@ mod tests {
         let line = format!("No violation in {ok} operations, 1 pause.");
         assert_eq!(summarize_run(&valid, None), line);
         assert!(summarize_run(&valid, Some(false)).ends_with(", though one was expected."));
-        let run = Outcome { leader_changes: 2, ..simulate_run_with_pause_fault() };
+        let run = Outcome {
+            leader_changes: 2,
+            ..simulate_run_with_pause_fault()
+        };
         let line = format!("No violation in {ok} operations, 1 pause, 2 leader changes.");
         assert_eq!(summarize_run(&run, None), line);
         let detail = "at 3.100646183s: term 15 has two leaders: n3 and n4";
-        let invalid = create_test_outcome(Verdict::Invalid, "election-safety", detail, Some(3_100_646_183));
+        let invalid = create_test_outcome(
+            Verdict::Invalid,
+            "election-safety",
+            detail,
+            Some(3_100_646_183),
+        );
         assert_eq!(
             summarize_run(&invalid, None),
             "Violation: election-safety: at 3.100646183s: term 15 has two leaders: n3 and n4"
         );
         assert!(summarize_run(&invalid, Some(true)).starts_with("Violation, as expected: "));
-        let stalled =
-            create_test_outcome(Verdict::Invalid, LIVENESS, "no leader\nn0 is down\nn1 waits", Some(7));
-        assert_eq!(summarize_run(&stalled, None), "Violation at 0.000000007s: liveness: no leader");
+        let stalled = create_test_outcome(
+            Verdict::Invalid,
+            LIVENESS,
+            "no leader\nn0 is down\nn1 waits",
+            Some(7),
+        );
+        assert_eq!(
+            summarize_run(&stalled, None),
+            "Violation at 0.000000007s: liveness: no leader"
+        );
         let reason = "liveness: at 0.000000007s: no leader; n0 is down; n1 waits";
         assert_eq!(format_violation_reason(&stalled.checks[0]), reason);
         let panicked = create_test_outcome(
@@ -252,14 +379,26 @@ mod tests {
         );
         let line = summarize_run(&panicked, None);
         assert!(
-            line.starts_with("The protocol panicked after 3 events: a bbb") && line.ends_with("b …"),
+            line.starts_with("The protocol panicked after 3 events: a bbb")
+                && line.ends_with("b …"),
             "{line}"
         );
-        let limited =
-            create_test_outcome(Verdict::Unknown, LIMITS, "the run was cut short after 5 events", None);
-        assert_eq!(summarize_run(&limited, None), "Stopped early: the run was cut short after 5 events.");
-        let unjudged =
-            create_test_outcome(Verdict::Unknown, LINEARIZABILITY, "the search ran out of memory", None);
+        let limited = create_test_outcome(
+            Verdict::Unknown,
+            LIMITS,
+            "the run was cut short after 5 events",
+            None,
+        );
+        assert_eq!(
+            summarize_run(&limited, None),
+            "Stopped early: the run was cut short after 5 events."
+        );
+        let unjudged = create_test_outcome(
+            Verdict::Unknown,
+            LINEARIZABILITY,
+            "the search ran out of memory",
+            None,
+        );
         let line = "Inconclusive: the search ran out of memory.";
         assert_eq!(summarize_run(&unjudged, None), line);
     }
@@ -269,11 +408,16 @@ mod tests {
         let line = |text: &str| {
             let history = read_jsonl(text.as_bytes()).unwrap();
             summarize_history(
-                &check(&history, &Register::default(), &mut crate::check::Budget::UNLIMITED.clone()).unwrap(),
+                &check(
+                    &history,
+                    &Register::default(),
+                    &mut crate::check::Budget::UNLIMITED.clone(),
+                )
+                .unwrap(),
             )
         };
         let write = "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"key\":\"x\",\"value\":1}\n\
-            {\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"key\":\"x\",\"value\":1}\n";
+             {\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"key\":\"x\",\"value\":1}\n";
         let read = |value| {
             format!(
                 "{write}{{\"process\":1,\"type\":\"invoke\",\"f\":\"read\",\"key\":\"x\"}}\n\
@@ -283,9 +427,13 @@ mod tests {
         assert_eq!(line(&read(1)), "No violation in 2 operations on 1 key.");
         assert_eq!(
             line(&read(2)),
-            "Violation: no order of the operations explains read 2 by process 1 on key \"x\", completed in line 4."
+            "Violation: no order of the operations explains read 2 by process 1 on key \"x\", \
+             completed in line 4."
         );
         assert_eq!(line(""), "Inconclusive: the history has no operations.");
-        assert_eq!(line(write), "No violation in 1 operation: every order is legal.");
+        assert_eq!(
+            line(write),
+            "No violation in 1 operation: every order is legal."
+        );
     }
 }

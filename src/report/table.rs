@@ -11,24 +11,42 @@ pub struct Table {
     rows: Vec<(String, Vec<String>, bool)>,
 }
 
-/// Minimum width of a column in characters, so that short numbers have equally wide columns in all tables.
+/// Minimum width of a column in characters, so that short numbers have equally wide columns in all
+/// tables.
 const MIN_WIDTH: usize = 8;
 
 impl Table {
     pub fn add_heading<'a>(&mut self, label: &str, names: impl IntoIterator<Item = &'a str>) {
-        self.rows.push((shorten_text(label), names.into_iter().map(shorten_text).collect(), true));
+        self.rows.push((
+            shorten_text(label),
+            names.into_iter().map(shorten_text).collect(),
+            true,
+        ));
     }
 
     pub fn add_row(&mut self, label: &str, cells: impl IntoIterator<Item = String>) {
-        self.rows.push((shorten_text(label), cells.into_iter().map(shorten_text).collect(), false));
+        self.rows.push((
+            shorten_text(label),
+            cells.into_iter().map(shorten_text).collect(),
+            false,
+        ));
     }
 }
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let label_width = self.rows.iter().map(|(label, ..)| label.chars().count()).max().unwrap_or(0);
+        let label_width = self
+            .rows
+            .iter()
+            .map(|(label, ..)| label.chars().count())
+            .max()
+            .unwrap_or(0);
         let mut widths = Vec::new();
-        for (column, cell) in self.rows.iter().flat_map(|(_, cells, _)| cells.iter().enumerate()) {
+        for (column, cell) in self
+            .rows
+            .iter()
+            .flat_map(|(_, cells, _)| cells.iter().enumerate())
+        {
             widths.resize(widths.len().max(column + 1), MIN_WIDTH);
             widths[column] = widths[column].max(cell.chars().count());
         }
@@ -37,8 +55,15 @@ impl fmt::Display for Table {
             let align = |(cell, &width): (&String, &usize)| format!("  {cell:>width$}");
             let cells: String = cells.iter().zip(&widths).map(align).collect();
             match is_heading {
-                true if label.trim().is_empty() => writeln!(f, "{label}{}", style_text(FAINT, cells))?,
-                true => writeln!(f, "{}{}", style_text(HEADING, label), style_text(FAINT, cells))?,
+                true if label.trim().is_empty() => {
+                    writeln!(f, "{label}{}", style_text(FAINT, cells))?
+                }
+                true => writeln!(
+                    f,
+                    "{}{}",
+                    style_text(HEADING, label),
+                    style_text(FAINT, cells)
+                )?,
                 false => writeln!(f, "{label}{cells}")?,
             }
         }
@@ -61,7 +86,10 @@ a run                 median   in runs
   crashes                  7     1.0 %
   messages sent  12345678901
 ";
-        assert_eq!(anstream::adapter::strip_str(&table.to_string()).to_string(), expected);
+        assert_eq!(
+            anstream::adapter::strip_str(&table.to_string()).to_string(),
+            expected
+        );
         assert_eq!(Table::default().to_string(), "");
     }
 }

@@ -18,19 +18,28 @@ pub(super) fn draw_timeline(
     faults: &[FaultOccurrence],
     violation: Option<SimTime>,
 ) -> String {
-    let Some(axis) = TimelineAxis::new(ended) else { return String::new() };
+    let Some(axis) = TimelineAxis::new(ended) else {
+        return String::new();
+    };
     let mut counts = vec![0_u64; axis.columns];
-    completed.iter().for_each(|&at| counts[axis.find_timeline_column(at)] += 1);
+    completed
+        .iter()
+        .for_each(|&at| counts[axis.find_timeline_column(at)] += 1);
     let peak = counts.iter().copied().max().unwrap_or(0);
     let heading = style_text(HEADING, format!("{:<14}", "timeline"));
     // The height of a throughput block is rounded up, so that a single operation is visible.
-    let block = |&count: &u64| BLOCKS[(u128::from(count) * 8).div_ceil(u128::from(peak.max(1))) as usize];
+    let block =
+        |&count: &u64| BLOCKS[(u128::from(count) * 8).div_ceil(u128::from(peak.max(1))) as usize];
     let blocks: String = counts.iter().map(block).collect();
     let width = SimDuration::from_ns(axis.width);
     let rate = peak as f64 / width.as_secs_f64();
     let decimals = usize::from(rate < 10.0);
     let rate = format!("{} = {rate:.decimals$} operations/s", BLOCKS[8]);
-    let scale = if peak == 0 { "no operation succeeded" } else { &rate };
+    let scale = if peak == 0 {
+        "no operation succeeded"
+    } else {
+        &rate
+    };
     let mut text = format!("{heading}1 column = {width}, {scale}\n");
     text += &format_timeline_row("throughput", &blocks);
     for (place, FaultOccurrence { kind, .. }) in faults.iter().enumerate() {
@@ -45,12 +54,18 @@ pub(super) fn draw_timeline(
         text += &format_timeline_row("violation", &style_text(BAD, format!("{gap}✗")));
     }
     if faults.len() >= FaultOccurrence::MAX_RECORDED {
-        let note = format!("only the first {} faults are drawn", FaultOccurrence::MAX_RECORDED);
+        let note = format!(
+            "only the first {} faults are drawn",
+            FaultOccurrence::MAX_RECORDED
+        );
         text += &format_timeline_row("", &style_text(FAINT, note));
     }
     let ended = SimDuration::from_ns(axis.ended).to_string();
     let gap = axis.columns.saturating_sub("0s".len() + ended.len()).max(2);
-    text + &format_timeline_row("", &style_text(FAINT, format!("0s{}{ended}", " ".repeat(gap))))
+    text + &format_timeline_row(
+        "",
+        &style_text(FAINT, format!("0s{}{ended}", " ".repeat(gap))),
+    )
 }
 
 fn format_timeline_row(label: &str, marks: &str) -> String {
@@ -69,7 +84,11 @@ impl TimelineAxis {
         let ended = ended.as_ns();
         let mut widths = (0..19).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
         let width = widths.find(|width| (1..=MAX_COLUMNS).contains(&ended.div_ceil(*width)))?;
-        Some(TimelineAxis { ended, width, columns: ended.div_ceil(width) as usize })
+        Some(TimelineAxis {
+            ended,
+            width,
+            columns: ended.div_ceil(width) as usize,
+        })
     }
 
     fn find_timeline_column(&self, at: SimTime) -> usize {
@@ -80,12 +99,19 @@ impl TimelineAxis {
         let mut marks = vec![' '; self.columns];
         for fault in faults {
             let until = fault.until.min(SimTime::from_ns(self.ended));
-            let (first, last) = (self.find_timeline_column(fault.at), self.find_timeline_column(until));
+            let (first, last) = (
+                self.find_timeline_column(fault.at),
+                self.find_timeline_column(until),
+            );
             for (column, mark) in marks.iter_mut().enumerate().take(last + 1).skip(first) {
                 let begin = column as u64 * self.width;
-                // The last column ends with the run, so it may cover less time than the other columns.
+                // The last column ends with the run, so it may cover less time than the other
+                // columns.
                 let end = begin.saturating_add(self.width).min(self.ended);
-                let active = until.as_ns().min(end).saturating_sub(fault.at.as_ns().max(begin));
+                let active = until
+                    .as_ns()
+                    .min(end)
+                    .saturating_sub(fault.at.as_ns().max(begin));
                 if active >= (end - begin).div_ceil(2) {
                     *mark = ACTIVE;
                 } else if column == first && *mark != ACTIVE {
@@ -111,16 +137,25 @@ mod tests {
         faults: &[FaultOccurrence],
         violation: Option<SimTime>,
     ) -> String {
-        anstream::adapter::strip_str(&draw_timeline(ended, completed, faults, violation)).to_string()
+        anstream::adapter::strip_str(&draw_timeline(ended, completed, faults, violation))
+            .to_string()
     }
 
     #[test]
     fn timeline_shows_operations_faults_and_violation() {
-        let mut completed: Vec<SimTime> = (0..10_000).map(|i| SimTime::from_ns(i * 100_000)).collect();
+        let mut completed: Vec<SimTime> =
+            (0..10_000).map(|i| SimTime::from_ns(i * 100_000)).collect();
         completed.retain(|at| *at < ms_to_time(300) || *at >= ms_to_time(700));
         completed.extend([ms_to_time(650), ms_to_time(1_000)]);
-        let strike = |kind, at, until| FaultOccurrence { kind, at: ms_to_time(at), until: ms_to_time(until) };
-        let permanent = FaultOccurrence { until: SimTime::MAX, ..strike("crash", 940, 0) };
+        let strike = |kind, at, until| FaultOccurrence {
+            kind,
+            at: ms_to_time(at),
+            until: ms_to_time(until),
+        };
+        let permanent = FaultOccurrence {
+            until: SimTime::MAX,
+            ..strike("crash", 940, 0)
+        };
         let fault_occurrences = [
             strike("partition", 300, 700),
             strike("pause", 320, 321),
@@ -152,13 +187,19 @@ timeline      1 column = 20ms, █ = 10050 operations/s
 
     #[test]
     fn run_of_length_zero_has_no_timeline() {
-        assert_eq!(draw_timeline_without_colours(SimTime::ZERO, &[SimTime::ZERO], &[], None), "");
+        assert_eq!(
+            draw_timeline_without_colours(SimTime::ZERO, &[SimTime::ZERO], &[], None),
+            ""
+        );
     }
 
     #[test]
     fn timeline_of_short_run_has_fewer_columns() {
-        let fault_occurrences =
-            [FaultOccurrence { kind: "heal", at: SimTime::from_ns(2), until: SimTime::from_ns(2) }];
+        let fault_occurrences = [FaultOccurrence {
+            kind: "heal",
+            at: SimTime::from_ns(2),
+            until: SimTime::from_ns(2),
+        }];
         let expected = "\
 timeline      1 column = 1ns, █ = 2000000000 operations/s
   throughput  ▄·█
@@ -167,7 +208,12 @@ timeline      1 column = 1ns, █ = 2000000000 operations/s
 ";
         let completed = [0, 2, 3].map(SimTime::from_ns);
         assert_eq!(
-            draw_timeline_without_colours(SimTime::from_ns(3), &completed, &fault_occurrences, None),
+            draw_timeline_without_colours(
+                SimTime::from_ns(3),
+                &completed,
+                &fault_occurrences,
+                None
+            ),
             expected
         );
     }
@@ -175,7 +221,10 @@ timeline      1 column = 1ns, █ = 2000000000 operations/s
     #[test]
     fn run_without_operations_has_a_timeline() {
         let text = draw_timeline_without_colours(ms_to_time(60_000), &[], &[], None);
-        assert!(text.starts_with("timeline      1 column = 1s, no operation succeeded\n"), "{text}");
+        assert!(
+            text.starts_with("timeline      1 column = 1s, no operation succeeded\n"),
+            "{text}"
+        );
         assert_eq!(text.matches(BLOCKS[0]).count(), 60, "{text}");
     }
 
@@ -184,7 +233,10 @@ timeline      1 column = 1ns, █ = 2000000000 operations/s
         let cut = SimTime::from_ns(3_100_646_183);
         let text = draw_timeline_without_colours(cut, &[ms_to_time(10), cut], &[], Some(cut));
         let rows: Vec<&str> = text.lines().collect();
-        assert_eq!(rows[0], "timeline      1 column = 100ms, █ = 10 operations/s");
+        assert_eq!(
+            rows[0],
+            "timeline      1 column = 100ms, █ = 10 operations/s"
+        );
         assert_eq!(rows[1].chars().count(), 14 + 32);
         assert_eq!(rows[2].chars().count(), rows[1].chars().count(), "{text}");
         assert!(rows[3].ends_with(" 3.1s"), "{text}");

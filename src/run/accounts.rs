@@ -45,14 +45,21 @@ const ROUND_TRIPS_OF_SLOW_WRITE: u64 = 5;
 
 impl<P> Default for DataDescription<P> {
     fn default() -> Self {
-        DataDescription { find_survivors: None, sharding: None, first_tool_process: u64::MAX }
+        DataDescription {
+            find_survivors: None,
+            sharding: None,
+            first_tool_process: u64::MAX,
+        }
     }
 }
 
 impl<P: Process> DataDescription<P> {
     pub(super) fn take_accounts<C>(&self, world: &World<P, C>, run: &EndedRun<'_>) -> Accounts {
         let scenario = run.scenario;
-        let shards = self.sharding.as_ref().map_or(Vec::new(), |own| own.assign_parts(run.operations));
+        let shards = self
+            .sharding
+            .as_ref()
+            .map_or(Vec::new(), |own| own.assign_parts(run.operations));
         let slow_write = scenario.estimate_slow_round_trip() * ROUND_TRIPS_OF_SLOW_WRITE;
         let meter = OutageMeter {
             part_name: self.sharding.as_ref().map(|sharding| sharding.part_name),
@@ -66,7 +73,12 @@ impl<P: Process> DataDescription<P> {
         let (outages, outage_periods) = meter.measure(run.history, run.operations).unzip();
 
         Accounts {
-            losses: LossAccount::of_run(world, self.find_survivors.as_deref(), run.operations, run.model),
+            losses: LossAccount::of_run(
+                world,
+                self.find_survivors.as_deref(),
+                run.operations,
+                run.model,
+            ),
             outages,
             outage_periods: outage_periods.unwrap_or_default(),
             shards,
@@ -81,6 +93,9 @@ impl Sharding {
             Some(Value::Int(key)) => u32::try_from(key).unwrap_or(0),
             _ => 0,
         };
-        operations.iter().map(|operation| (self.find_part)(find_key(operation))).collect()
+        operations
+            .iter()
+            .map(|operation| (self.find_part)(find_key(operation)))
+            .collect()
     }
 }

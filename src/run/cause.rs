@@ -5,14 +5,20 @@ use crate::history::Completion;
 pub use crate::monitor::Cause;
 
 /// The operations of an example are the violating one, and the writes that it conflicts with.
-pub(super) fn classify_level_violation(example: Option<&LevelViolation>, case: &CheckInput) -> &'static str {
+pub(super) fn classify_level_violation(
+    example: Option<&LevelViolation>,
+    case: &CheckInput,
+) -> &'static str {
     let Some((_, others)) = example.and_then(|example| example.operations.split_last()) else {
         return "no-legal-order";
     };
 
     if others.is_empty() {
         "unexplained-result"
-    } else if others.iter().any(|&other| case.operations()[other].outcome == Completion::Fail) {
+    } else if others
+        .iter()
+        .any(|&other| case.operations()[other].outcome == Completion::Fail)
+    {
         "failed-write"
     } else {
         "conflicting-order"

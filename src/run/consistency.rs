@@ -31,7 +31,8 @@ pub(super) type LevelVerdict = (Verdict, Option<String>, Option<usize>);
 type ClassifiedVerdict = (LevelVerdict, Option<&'static str>);
 
 impl HistoryChecker<'_> {
-    /// If a violation of linearizability ended the run, `stopped` contains the operation and its time.
+    /// If a violation of linearizability ended the run, `stopped` contains the operation and its
+    /// time.
     pub(super) fn check_levels(
         mut self,
         promises: &[ConsistencyPromise],
@@ -42,35 +43,57 @@ impl HistoryChecker<'_> {
         let linearizable = ConsistencyPromise::Level(Level::Linearizable);
         if promises.contains(&linearizable) {
             report = search_for_linearization(self.case, self.watcher);
-            results.push((LINEARIZABILITY, summarize_linearizability(&report, stopped, self.case)));
+            results.push((
+                LINEARIZABILITY,
+                summarize_linearizability(&report, stopped, self.case),
+            ));
         }
         let (case, specification) = (self.case, self.model.specification.as_ref());
-        let (weaker, unknown) =
-            (OnceCell::new(), |why: &str| ((Verdict::Unknown, Some(why.to_owned()), None), None));
+        let (weaker, unknown) = (OnceCell::new(), |why: &str| {
+            ((Verdict::Unknown, Some(why.to_owned()), None), None)
+        });
         for promise in promises.iter().filter(|promise| **promise != linearizable) {
             let found = match (promise, specification) {
-                (ConsistencyPromise::Convergence, _) => (convergence.clone(), Some("replicas-differ")),
-                (ConsistencyPromise::Durability, Ok(model)) => check_durability(case, model, self.losses),
-                _ if !case.has_constraints => unknown("no completed operation constrains the order"),
+                (ConsistencyPromise::Convergence, _) => {
+                    (convergence.clone(), Some("replicas-differ"))
+                }
+                (ConsistencyPromise::Durability, Ok(model)) => {
+                    check_durability(case, model, self.losses)
+                }
+                _ if !case.has_constraints => {
+                    unknown("no completed operation constrains the order")
+                }
                 (ConsistencyPromise::Level(Level::Sequential), _) => {
-                    summarize_consistency_level_check(search_for_sequential_order(case, self.watcher), case)
+                    summarize_consistency_level_check(
+                        search_for_sequential_order(case, self.watcher),
+                        case,
+                    )
                 }
                 (_, Err(why)) => unknown(why),
                 (ConsistencyPromise::Level(level), Ok(model)) => {
                     let weaker = weaker.get_or_init(|| WeakLevelChecker::new(case, model));
                     summarize_consistency_level_check(weaker.check_level(*level), case)
                 }
-                (ConsistencyPromise::LinearizableWrites, Ok(model)) => self.check_linearizable_writes(model),
+                (ConsistencyPromise::LinearizableWrites, Ok(model)) => {
+                    self.check_linearizable_writes(model)
+                }
             };
             results.push((promise.find_check_name(), found));
         }
-        let checks = results.into_iter().map(|(name, ((verdict, detail, event), kind))| {
-            let at = event.and_then(|event| self.history.events[event].time);
-            if verdict == Verdict::Invalid {
-                self.causes.push(Cause::new(name, kind.unwrap_or(name)));
-            }
-            CheckResult { name, verdict, detail, at }
-        });
+        let checks = results
+            .into_iter()
+            .map(|(name, ((verdict, detail, event), kind))| {
+                let at = event.and_then(|event| self.history.events[event].time);
+                if verdict == Verdict::Invalid {
+                    self.causes.push(Cause::new(name, kind.unwrap_or(name)));
+                }
+                CheckResult {
+                    name,
+                    verdict,
+                    detail,
+                    at,
+                }
+            });
         (report, checks.collect())
     }
 
@@ -78,11 +101,17 @@ impl HistoryChecker<'_> {
     fn check_linearizable_writes(&mut self, model: &Specification) -> ClassifiedVerdict {
         let writes = expect_valid_history(LinearizableWritesCheck::new(self.history, model));
         let report = search_for_linearization(&writes.case, self.watcher);
-        let Some(first) = report.first_impossible else { return ((report.verdict, report.note, None), None) };
+        let Some(first) = report.first_impossible else {
+            return ((report.verdict, report.note, None), None);
+        };
         let kind = writes.case.classify_impossible_result(first.index);
         let first = writes.find_original_operation(&first, self.history);
         (
-            (report.verdict, Some(format!("first impossible operation: {first}")), Some(first.index)),
+            (
+                report.verdict,
+                Some(format!("first impossible operation: {first}")),
+                Some(first.index),
+            ),
             Some(kind),
         )
     }
@@ -95,25 +124,40 @@ fn summarize_linearizability(
 ) -> ClassifiedVerdict {
     let (impossible, ended) = stopped.unzip();
     let verdict = match report.verdict {
-        // An operation with an impossible result is a violation, even if the final search is inconclusive.
+        // An operation with an impossible result is a violation, even if the final search is
+        // inconclusive.
         _ if impossible.is_some() => Verdict::Invalid,
         // A history in which every order of operations is valid proves nothing about the protocol.
         Verdict::Valid if !report.has_constraints => Verdict::Unknown,
         verdict => verdict,
     };
     let first = report.first_impossible.as_ref().or(impossible.as_ref());
-    let Some(first) = first else { return ((verdict, report.note.clone(), None), None) };
-    let ended = ended.map_or(String::new(), |ended| format!("; the run was stopped at {ended}"));
+    let Some(first) = first else {
+        return ((verdict, report.note.clone(), None), None);
+    };
+    let ended = ended.map_or(String::new(), |ended| {
+        format!("; the run was stopped at {ended}")
+    });
     let detail = Some(format!("first impossible operation: {first}{ended}"));
-    ((verdict, detail, Some(first.index)), Some(case.classify_impossible_result(first.index)))
+    (
+        (verdict, detail, Some(first.index)),
+        Some(case.classify_impossible_result(first.index)),
+    )
 }
 
 fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) -> ClassifiedVerdict {
     let example = finding.examples.first();
     let detail = match (finding.verdict, example) {
         (Verdict::Invalid, Some(example)) => {
-            let violate = if finding.violations == 1 { "operation violates" } else { "operations violate" };
-            Some(format!("{} {violate} it: {}", finding.violations, example.story))
+            let violate = if finding.violations == 1 {
+                "operation violates"
+            } else {
+                "operations violate"
+            };
+            Some(format!(
+                "{} {violate} it: {}",
+                finding.violations, example.story
+            ))
         }
         _ => finding.note,
     };
@@ -123,7 +167,8 @@ fn summarize_consistency_level_check(finding: LevelResult, case: &CheckInput) ->
     )
 }
 
-/// The surviving state decides what the history leaves open. It cannot refute a loss that the history proves.
+/// The surviving state decides what the history leaves open. It cannot refute a loss that the
+/// history proves.
 fn check_durability(
     case: &CheckInput,
     model: &Specification,
@@ -149,22 +194,28 @@ fn check_durability(
     let [lost, dirty] = exact.map_or(proven, |losses| [losses.lost, losses.dirty_reads]);
     let bound = if exact.is_some() { "" } else { "at least " };
     let mut detail = format!(
-        "of {} acknowledged writes {bound}{lost} lost; dirty reads {bound}{dirty}, reads of failed writes {}, \
-         reads without a matching write {}",
+        "of {} acknowledged writes {bound}{lost} lost; dirty reads {bound}{dirty}, reads of \
+         failed writes {}, reads without a matching write {}",
         found.acknowledged,
         found.failed_seen.len(),
         found.unexpected.len()
     );
     if proven[0] > lost {
-        detail +=
-            &format!("; clients saw {} writes disappear, some of which survive on other nodes", proven[0]);
+        detail += &format!(
+            "; clients saw {} writes disappear, some of which survive on other nodes",
+            proven[0]
+        );
     }
     match example {
         Some(example) => detail += &format!("; {}", example.story),
         None => detail += "; no read shows the loss",
     }
 
-    let kind = if has_lost_writes { "lost-write" } else { classify_durability_violation(&found) };
+    let kind = if has_lost_writes {
+        "lost-write"
+    } else {
+        classify_durability_violation(&found)
+    };
     ((Verdict::Invalid, Some(detail), event), Some(kind))
 }
 
@@ -185,7 +236,8 @@ struct LimitedSearch<'a> {
 }
 
 impl LimitedSearch<'_> {
-    /// Returns `None` if the search takes too many steps, or if `Watcher::on_check_step` returns false.
+    /// Returns `None` if the search takes too many steps, or if `Watcher::on_check_step` returns
+    /// false.
     fn run<T>(&mut self, mut search: impl FnMut(&mut Budget) -> Option<T>) -> Option<T> {
         let mut result = search(&mut self.budget);
         while result.is_none() && self.steps_left > 0 && self.watcher.on_check_step() {
@@ -199,7 +251,11 @@ impl LimitedSearch<'_> {
 }
 
 fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Report {
-    let mut effort = LimitedSearch { budget: Budget::new(0, MAX_BYTES), steps_left: MAX_STEPS, watcher };
+    let mut effort = LimitedSearch {
+        budget: Budget::new(0, MAX_BYTES),
+        steps_left: MAX_STEPS,
+        watcher,
+    };
     let mut horizon = None;
     let check_partition = |place| {
         let mut check = PerObjectCheck::new(case, place).with_event_limit(horizon);
@@ -207,8 +263,13 @@ fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Rep
             Progress::Done(result) => Some(result),
             Progress::Exhausted => None,
         });
-        let Some(result) = result else { return check.stop_check_early(&mut effort.budget) };
-        horizon = horizon.into_iter().chain(case.find_violation_event(&result)).min();
+        let Some(result) = result else {
+            return check.stop_check_early(&mut effort.budget);
+        };
+        horizon = horizon
+            .into_iter()
+            .chain(case.find_violation_event(&result))
+            .min();
         result
     };
     case.merge_object_results((0..case.partitions.len()).map(check_partition).collect())
@@ -216,8 +277,14 @@ fn search_for_linearization(case: &CheckInput, watcher: &mut dyn Watcher) -> Rep
 
 fn search_for_sequential_order(case: &CheckInput, watcher: &mut dyn Watcher) -> LevelResult {
     let mut check = SequentialConsistencyCheck::new(case);
-    let mut effort = LimitedSearch { budget: Budget::new(0, MAX_BYTES), steps_left: MAX_STEPS, watcher };
-    effort.run(|budget| check.run(budget)).unwrap_or_else(|| check.stop_search_early(&mut effort.budget))
+    let mut effort = LimitedSearch {
+        budget: Budget::new(0, MAX_BYTES),
+        steps_left: MAX_STEPS,
+        watcher,
+    };
+    effort
+        .run(|budget| check.run(budget))
+        .unwrap_or_else(|| check.stop_search_early(&mut effort.budget))
 }
 
 pub(super) fn expect_valid_history<T, E: fmt::Display>(result: Result<T, E>) -> T {

@@ -25,42 +25,75 @@ impl Convergence {
         let replicas = world.list_stored_values_by_replica(keys);
         let keys = match &replicas[..] {
             [] => return Convergence::unknown("there are no replicas to compare"),
-            [_] => return Convergence::unknown("there is only one replica, so there is nothing to compare"),
+            [_] => {
+                return Convergence::unknown(
+                    "there is only one replica, so there is nothing to compare",
+                );
+            }
             [(_, values), ..] => 0..values.len(),
         };
 
         let list_values = |key: usize| -> Vec<(NodeId, &Value)> {
-            let stores_key = |node| world.process(node).is_some_and(|process| process.stores_key(key as u32));
+            let stores_key = |node| {
+                world
+                    .process(node)
+                    .is_some_and(|process| process.stores_key(key as u32))
+            };
             let storing = replicas.iter().filter(|(node, _)| stores_key(*node));
-            storing.map(|(node, values)| (*node, &values[key])).collect()
+            storing
+                .map(|(node, values)| (*node, &values[key]))
+                .collect()
         };
         if !keys.is_empty() && keys.clone().all(|key| list_values(key).len() < 2) {
             return Convergence::unknown("no key has two replicas, so there is nothing to compare");
         }
 
-        let differs = |key: &usize| list_values(*key).windows(2).any(|pair| pair[0].1 != pair[1].1);
+        let differs = |key: &usize| {
+            list_values(*key)
+                .windows(2)
+                .any(|pair| pair[0].1 != pair[1].1)
+        };
         let differing: Vec<usize> = keys.filter(differs).collect();
         let [key, rest @ ..] = &differing[..] else {
-            return Convergence { verdict: (Verdict::Valid, None, None), cause: None };
+            return Convergence {
+                verdict: (Verdict::Valid, None, None),
+                cause: None,
+            };
         };
 
         let values = list_values(*key);
-        let more =
-            if rest.is_empty() { String::new() } else { format!(" (and {} more keys differ)", rest.len()) };
-        let difference = format!("replicas differ in key {key}: {}{more}", describe_values(&values));
+        let more = if rest.is_empty() {
+            String::new()
+        } else {
+            format!(" (and {} more keys differ)", rest.len())
+        };
+        let difference = format!(
+            "replicas differ in key {key}: {}{more}",
+            describe_values(&values)
+        );
         if let Some(why) = explain_missing_leader(world, quorum).or(excuse) {
             return Convergence::unknown(&format!("{difference}; {why}"));
         }
 
-        let kind =
-            if world.leader().is_some() { "replicas-differ" } else { "replicas-differ-without-leader" };
+        let kind = if world.leader().is_some() {
+            "replicas-differ"
+        } else {
+            "replicas-differ-without-leader"
+        };
         let nodes = values.iter().map(|(node, _)| *node).collect();
-        let cause = Cause::new(ConsistencyPromise::Convergence.find_check_name(), kind).with_nodes(nodes);
-        Convergence { verdict: (Verdict::Invalid, Some(difference), None), cause: Some(cause) }
+        let cause =
+            Cause::new(ConsistencyPromise::Convergence.find_check_name(), kind).with_nodes(nodes);
+        Convergence {
+            verdict: (Verdict::Invalid, Some(difference), None),
+            cause: Some(cause),
+        }
     }
 
     pub(super) fn unknown(why: &str) -> Self {
-        Convergence { verdict: (Verdict::Unknown, Some(why.to_owned()), None), cause: None }
+        Convergence {
+            verdict: (Verdict::Unknown, Some(why.to_owned()), None),
+            cause: None,
+        }
     }
 
     /// The check of the levels knows only the verdict of `convergence`, not why it failed.
@@ -88,7 +121,13 @@ fn describe_values(values: &[(NodeId, &Value)]) -> String {
 
 /// Returns `None` if all nodes are available, because the cluster can then elect a leader.
 fn explain_missing_leader<P: Process, C>(world: &World<P, C>, quorum: usize) -> Option<String> {
-    let is_incomplete = world.leader().is_none() && world.check_availability_of_all_nodes().is_err();
-    let why = world.check_availability_of_quorums(quorum).err().filter(|_| is_incomplete)?;
-    Some(format!("there is no leader, and no node can become leader: {why}"))
+    let is_incomplete =
+        world.leader().is_none() && world.check_availability_of_all_nodes().is_err();
+    let why = world
+        .check_availability_of_quorums(quorum)
+        .err()
+        .filter(|_| is_incomplete)?;
+    Some(format!(
+        "there is no leader, and no node can become leader: {why}"
+    ))
 }

@@ -1,4 +1,5 @@
-//! Reports what a timeline needs beyond the trace, such as sent messages and the outputs that wait for a sync.
+//! Reports what a timeline needs beyond the trace, such as sent messages and the outputs that wait
+//! for a sync.
 
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault};
@@ -31,7 +32,8 @@ pub enum RunDetail<'a> {
         link: LinkId,
         why: &'static str,
     },
-    /// A node or client handles something other than a message. `kind` is one of [`TraceLine::KINDS`].
+    /// A node or client handles something other than a message. `kind` is one of
+    /// [`TraceLine::KINDS`].
     Handled {
         place: Address,
         kind: &'static str,
@@ -79,7 +81,8 @@ pub enum RunDetail<'a> {
     FaultsCleared,
     /// For each node, lists the nodes that a partition prevents it from sending to.
     Unreachable(&'a [Vec<NodeId>]),
-    /// The state of a node after the event. `writes` counts all its writes, or is 0 if they need no sync.
+    /// The state of a node after the event. `writes` counts all its writes, or is 0 if they need no
+    /// sync.
     NodeState {
         node: NodeId,
         leads: Option<u64>,
@@ -109,7 +112,11 @@ pub(super) struct DetailReporter {
 
 impl DetailReporter {
     pub(super) fn new(nodes: u32) -> Self {
-        DetailReporter { nodes, active_nodes: Vec::new(), have_partitions_changed: false }
+        DetailReporter {
+            nodes,
+            active_nodes: Vec::new(),
+            have_partitions_changed: false,
+        }
     }
 
     pub(super) fn report_happening<P: Process>(
@@ -131,7 +138,10 @@ impl DetailReporter {
                     report(RunDetail::Received(message));
                 });
             }
-            Lost { link, why, .. } => report(RunDetail::Lost { link, why: describe_message_loss(why) }),
+            Lost { link, why, .. } => report(RunDetail::Lost {
+                link,
+                why: describe_message_loss(why),
+            }),
             Timer { node, .. } => handle(node.into(), "timer"),
             ClientTimer { client, .. } => handle(client.into(), "timer"),
             Admin { node, .. } => handle(node.into(), "admin"),
@@ -144,12 +154,22 @@ impl DetailReporter {
                 handle(node.into(), "start");
                 report(RunDetail::Started { node });
             }
-            Crashed { node, writes_lost, .. } => {
+            Crashed {
+                node, writes_lost, ..
+            } => {
                 handle(node.into(), "crash");
                 report(RunDetail::Crashed { node, writes_lost });
             }
             Paused { node, lasts, .. } => report(RunDetail::Paused { node, lasts }),
-            Fault { action, targets, lasts } => report(RunDetail::FaultBegan { action, targets, lasts }),
+            Fault {
+                action,
+                targets,
+                lasts,
+            } => report(RunDetail::FaultBegan {
+                action,
+                targets,
+                lasts,
+            }),
             Over { action, targets } => report(RunDetail::FaultEnded { action, targets }),
             Settled { .. } => {
                 self.have_partitions_changed = true;
@@ -169,10 +189,16 @@ impl DetailReporter {
         for node in self.active_nodes.drain(..) {
             let (writes, held_outputs) = world.count_writes_and_held_outputs(node);
             let leads = world.process(node).and_then(P::leads);
-            report(RunDetail::NodeState { node, leads, writes, held_outputs });
+            report(RunDetail::NodeState {
+                node,
+                leads,
+                writes,
+                held_outputs,
+            });
         }
         if std::mem::take(&mut self.have_partitions_changed) {
-            let unreachable = (0..self.nodes).map(|node| world.list_unreachable_nodes(NodeId(node)));
+            let unreachable =
+                (0..self.nodes).map(|node| world.list_unreachable_nodes(NodeId(node)));
             report(RunDetail::Unreachable(&unreachable.collect::<Vec<_>>()));
         }
     }
@@ -190,13 +216,21 @@ pub(super) fn describe_message<P: Process>(
         (payload.kind(), variant, hasher.hash_one(payload), payload)
     }
     let (link, node, request, (kind, variant, payload_hash, payload)) = match *happening {
-        Happening::Message { from, to, message } => (LinkId::new(from, to), from, None, inspect(message)),
-        Happening::Request { client, to, id, request } => {
-            (LinkId::new(client, to), to, Some(id), inspect(request))
+        Happening::Message { from, to, message } => {
+            (LinkId::new(from, to), from, None, inspect(message))
         }
-        Happening::Response { from, client, id, response } => {
-            (LinkId::new(from, client), from, Some(id), inspect(response))
-        }
+        Happening::Request {
+            client,
+            to,
+            id,
+            request,
+        } => (LinkId::new(client, to), to, Some(id), inspect(request)),
+        Happening::Response {
+            from,
+            client,
+            id,
+            response,
+        } => (LinkId::new(from, client), from, Some(id), inspect(response)),
         _ => return,
     };
     report(MessageDetail {

@@ -21,11 +21,13 @@ pub(super) enum RunEnd {
     Limit(String),
     /// With `liveness.stop_at_recovery`, the cluster recovered early and passed these checks.
     Recovered(Vec<CheckResult>),
-    /// With `liveness.stop_at_recovery`, the run ended early, because the check `liveness` can no longer fail.
+    /// With `liveness.stop_at_recovery`, the run ended early, because the check `liveness` can no
+    /// longer fail.
     NotJudged,
 }
 
-/// With `liveness.stop_at_recovery`, the run checks at this interval whether the cluster has recovered.
+/// With `liveness.stop_at_recovery`, the run checks at this interval whether the cluster has
+/// recovered.
 const RECOVERY_INTERVAL: SimDuration = SimDuration::from_ms(250);
 
 pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
@@ -40,13 +42,20 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     }
     let end = SimTime::ZERO + scenario.duration;
     let mut limits = RunLimitChecker::new(scenario.limits);
-    let mut forks = scenario.forks_of_seed(seed).iter().filter(|fork| fork.at <= end).peekable();
+    let mut forks = scenario
+        .forks_of_seed(seed)
+        .iter()
+        .filter(|fork| fork.at <= end)
+        .peekable();
     let mut recovery_check = find_first_recovery_check(scenario);
     let ending = loop {
         let pause = recovery_check.filter(|at| *at < end).unwrap_or(end);
         let fork = forks.next_if(|fork| fork.at <= pause);
-        let until = fork.map_or(pause, |fork| SimTime::from_ns(fork.at.as_ns().saturating_sub(1)));
-        // If the last event of a run is a cancelled timer, the next event runs instead. Digests depend on this.
+        let until = fork.map_or(pause, |fork| {
+            SimTime::from_ns(fork.at.as_ns().saturating_sub(1))
+        });
+        // If the last event of a run is a cancelled timer, the next event runs instead. Digests
+        // depend on this.
         let hard_end = if until == end { SimTime::MAX } else { until };
         if let Some(ending) = execute_events(world, observer, &mut limits, [until, hard_end]) {
             break ending;
@@ -69,8 +78,15 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
 /// If clients stop early, their final reads and the comparison of the replicas need the whole run.
 fn find_first_recovery_check(scenario: &Scenario) -> Option<SimTime> {
     let settings = LivenessSettings::from_settings(&scenario.section_settings(&sections::LIVENESS));
-    let healing = scenario.liveness.healing.filter(|_| settings.stops_at_recovery)?;
-    scenario.clients.until.is_none().then_some(healing.at + RECOVERY_INTERVAL * 2)
+    let healing = scenario
+        .liveness
+        .healing
+        .filter(|_| settings.stops_at_recovery)?;
+    scenario
+        .clients
+        .until
+        .is_none()
+        .then_some(healing.at + RECOVERY_INTERVAL * 2)
 }
 
 fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
@@ -89,19 +105,35 @@ fn check_recovery<P: Process, C, M: Monitor<P::Observation>>(
     let is_connected = |client| world.can_client_reach_quorums(ClientId(client as u32), quorum);
     let connected = world.find_nodes_connected_to_leader();
     let convergence = observer.monitor.convergence(since, &connected);
-    let has_converged = convergence.as_ref().is_none_or(|result| result.is_ok() && !connected.is_empty());
-    if !has_converged || !observer.liveness.has_served_all_clients(since, is_connected) {
+    let has_converged = convergence
+        .as_ref()
+        .is_none_or(|result| result.is_ok() && !connected.is_empty());
+    if !has_converged
+        || !observer
+            .liveness
+            .has_served_all_clients(since, is_connected)
+    {
         return None;
     }
 
-    // If the run is too short for the liveness bound, convergence cannot fail, so it must not pass either.
-    let can_fail = observer.liveness.calculate_convergence_deadline(end).is_some();
+    // If the run is too short for the liveness bound, convergence cannot fail, so it must not pass
+    // either.
+    let can_fail = observer
+        .liveness
+        .calculate_convergence_deadline(end)
+        .is_some();
     let converged = convergence.filter(|_| can_fail).map(|_| CONVERGENCE.name);
-    Some(RunEnd::Recovered(converged.into_iter().chain([LIVENESS]).map(create_passed_check).collect()))
+    Some(RunEnd::Recovered(
+        converged
+            .into_iter()
+            .chain([LIVENESS])
+            .map(create_passed_check)
+            .collect(),
+    ))
 }
 
-/// Executes all events until the time `end`. No event after `hard_end` runs. Returns `None` if the run can
-/// continue.
+/// Executes all events until the time `end`. No event after `hard_end` runs. Returns `None` if the
+/// run can continue.
 fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     world: &mut World<P, C>,
     observer: &mut RunObserver<'_, M>,
@@ -109,8 +141,11 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     [end, hard_end]: [SimTime; 2],
 ) -> Option<RunEnd> {
     while let Some(next) = world.next_due_time().filter(|time| *time <= end) {
-        if limits.is_check_due(world.counters().events, world.pending(), world.count_sent_bytes())
-            && let Some(limit) = check_limits(world, limits, next, observer.recorder.invoked)
+        if limits.is_check_due(
+            world.counters().events,
+            world.pending(),
+            world.count_sent_bytes(),
+        ) && let Some(limit) = check_limits(world, limits, next, observer.recorder.invoked)
         {
             return Some(RunEnd::Limit(limit));
         }
@@ -123,7 +158,9 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             observer.inspect_world(world);
         }
         // The backlog is measured during the run, because clients may stop before the run ends.
-        if observer.event.is_multiple_of(EVENTS_PER_BACKLOG) && observer.liveness.is_active(world.now()) {
+        if observer.event.is_multiple_of(EVENTS_PER_BACKLOG)
+            && observer.liveness.is_active(world.now())
+        {
             observer.backlog = observer.backlog.max(world.find_longest_inbox());
         }
         if observer.impossible.is_some() || observer.monitor.is_violated() {
@@ -133,9 +170,13 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             let Some(limit) = observer.watcher.describe_reached_limit() else {
                 return Some(RunEnd::Stopped);
             };
-            let place =
-                world.find_next_receiver().map_or(String::new(), |to| format!(", before an event at {to}"));
-            return Some(RunEnd::Limit(format!("the run was cut short at {}{place}: {limit}", world.now())));
+            let place = world
+                .find_next_receiver()
+                .map_or(String::new(), |to| format!(", before an event at {to}"));
+            return Some(RunEnd::Limit(format!(
+                "the run was cut short at {}{place}: {limit}",
+                world.now()
+            )));
         }
     }
     None
@@ -149,10 +190,16 @@ pub(super) fn check_limits<P: Process, C: Client<P>>(
     next: SimTime,
     operations: u64,
 ) -> Option<String> {
-    let progress =
-        RunProgress { next, events: world.counters().events, pending: world.pending(), operations };
-    limits.find_reached_limit(progress, || world.find_next_receiver()).or_else(|| {
-        let measure = || world.count_bytes_in_transit();
-        limits.find_reached_message_limit(world.now(), world.count_sent_bytes(), measure)
-    })
+    let progress = RunProgress {
+        next,
+        events: world.counters().events,
+        pending: world.pending(),
+        operations,
+    };
+    limits
+        .find_reached_limit(progress, || world.find_next_receiver())
+        .or_else(|| {
+            let measure = || world.count_bytes_in_transit();
+            limits.find_reached_message_limit(world.now(), world.count_sent_bytes(), measure)
+        })
 }

@@ -7,8 +7,8 @@
 //! client 1      [write ok]   [read info]   [read ok] |   [write ok]   ^ every client is served
 //! ```
 //!
-//! The watcher sees no event of the extra time, but can end it. Monitors see all events, because a violation in
-//! the extra time is as real as an earlier one.
+//! The watcher sees no event of the extra time, but can end it. Monitors see all events, because a
+//! violation in the extra time is as real as an earlier one.
 
 use std::collections::BTreeSet;
 
@@ -35,11 +35,13 @@ const INSPECTION_INTERVAL: SimDuration = SimDuration::from_ms(250);
 const MAX_UNAVAILABLE: SimDuration = SimDuration::from_secs(3);
 /// The extra time waits this long for a client that has no pending operation.
 const MAX_CLIENT_PAUSE: SimDuration = SimDuration::from_secs(1);
-/// The extra time waits this long if no client has a pending operation, or if a stall would be no violation.
+/// The extra time waits this long if no client has a pending operation, or if a stall would be no
+/// violation.
 const MAX_INCONCLUSIVE: SimDuration = SimDuration::from_secs(5);
 /// A cluster that serves some clients gets this many liveness bounds to serve the others.
 const BOUNDS_FOR_BACKLOG: u64 = 3;
-/// The extra time has at most `MIN_EVENTS` events, and `EVENTS_PER_EVENT` more for each event of the run.
+/// The extra time has at most `MIN_EVENTS` events, and `EVENTS_PER_EVENT` more for each event of
+/// the run.
 const MIN_EVENTS: u64 = 5_000_000;
 const EVENTS_PER_EVENT: u64 = 10;
 const EVENTS_PER_WATCHER_CALL: u64 = 1 << 10;
@@ -74,7 +76,13 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         // A clock that was set back still delays the timers of its node.
         let from = end.max(world.find_end_of_clock_steps());
         let pending = list_pending_operations(outcome);
-        let has_kind = |is_read| outcome.history.events.iter().any(|event| event.f.is_read() == is_read);
+        let has_kind = |is_read| {
+            outcome
+                .history
+                .events
+                .iter()
+                .any(|event| event.f.is_read() == is_read)
+        };
 
         let observer = ExtraTimeObserver {
             monitor,
@@ -102,8 +110,9 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         }
     }
 
-    /// Replaces the check `liveness` in `outcome`. `has_recovered` is true if the run itself has served all clients
-    /// after its last fault, which decides if clients start no further operation.
+    /// Replaces the check `liveness` in `outcome`. `has_recovered` is true if the run itself has
+    /// served all clients after its last fault, which decides if clients start no further
+    /// operation.
     pub(super) fn judge_liveness(
         mut self,
         has_recovered: bool,
@@ -119,7 +128,12 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         };
 
         let mut results = RecoveryResults::default();
-        self.cluster().report_liveness(verdict, &self.observer.liveness, &self.last_write, &mut results);
+        self.cluster().report_liveness(
+            verdict,
+            &self.observer.liveness,
+            &self.last_write,
+            &mut results,
+        );
         outcome.checks.extend(results.judged);
         outcome.causes.extend(results.causes);
         outcome.not_judged = results.not_judged;
@@ -155,9 +169,13 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         }
     }
 
-    /// Stops at `until`, at a violation, or at the response that completes the proof of liveness, and returns that
-    /// time. The error describes a limit.
-    fn execute_events(&mut self, until: SimTime, watcher: &mut dyn Watcher) -> Result<SimTime, String> {
+    /// Stops at `until`, at a violation, or at the response that completes the proof of liveness,
+    /// and returns that time. The error describes a limit.
+    fn execute_events(
+        &mut self,
+        until: SimTime,
+        watcher: &mut dyn Watcher,
+    ) -> Result<SimTime, String> {
         let was_served = self.observer.has_served_all();
 
         while let Some(next) = self.world.next_due_time().filter(|next| *next <= until) {
@@ -173,7 +191,11 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         Ok(until)
     }
 
-    fn explain_reached_limit(&mut self, next: SimTime, watcher: &mut dyn Watcher) -> Option<String> {
+    fn explain_reached_limit(
+        &mut self,
+        next: SimTime,
+        watcher: &mut dyn Watcher,
+    ) -> Option<String> {
         let events = self.world.counters().events;
         if events >= self.max_events {
             return Some(format!(
@@ -181,13 +203,20 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             ));
         }
 
-        if self.limits.is_check_due(events, self.world.pending(), self.world.count_sent_bytes())
-            && let Some(limit) = check_limits(self.world, &mut self.limits, next, self.observer.operations)
+        if self
+            .limits
+            .is_check_due(events, self.world.pending(), self.world.count_sent_bytes())
+            && let Some(limit) =
+                check_limits(self.world, &mut self.limits, next, self.observer.operations)
         {
             return Some(format!("in the extra time after its end, {limit}"));
         }
 
-        if events.is_multiple_of(EVENTS_PER_WATCHER_CALL) { explain_interruption(watcher) } else { None }
+        if events.is_multiple_of(EVENTS_PER_WATCHER_CALL) {
+            explain_interruption(watcher)
+        } else {
+            None
+        }
     }
 
     /// Returns `None` if the verdict needs more time.
@@ -206,8 +235,9 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
         let elapsed = now.since(observer.from);
 
         let is_pausing = |client| elapsed >= MAX_CLIENT_PAUSE && !liveness.is_waiting(client);
-        let is_done =
-            |client| observer.is_served[client] || is_pausing(client) || !(state.is_connected)(client);
+        let is_done = |client| {
+            observer.is_served[client] || is_pausing(client) || !(state.is_connected)(client)
+        };
         let has_served_all =
             observer.has_served_reads_and_writes() && (0..observer.is_served.len()).all(is_done);
 
@@ -215,7 +245,8 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             && let verdict @ (LivenessVerdict::Stalled(_) | LivenessVerdict::Inconclusive(_)) =
                 liveness.check_liveness(now, &state)
         {
-            // The retries of a whole run may still fill the log. The default bound does not include that work.
+            // The retries of a whole run may still fill the log. The default bound does not include
+            // that work.
             let may_have_backlog = matches!(verdict, LivenessVerdict::Stalled(_))
                 && self.scenario.liveness.within.is_none()
                 && observer.is_served.contains(&true)
@@ -228,7 +259,10 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
 
             self.overdue = Some(first);
             let why = || {
-                format!("the cluster needed {elapsed} after the run to work off the requests of its clients")
+                format!(
+                    "the cluster needed {elapsed} after the run to work off the requests of its \
+                     clients"
+                )
             };
             return has_served_all.then(|| LivenessVerdict::Inconclusive(why()));
         }
@@ -237,14 +271,19 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
             return Some(LivenessVerdict::Live);
         }
 
-        let excuse = state.inconclusive_reason.clone().or_else(|| liveness.explain_missing_bound());
+        let excuse = state
+            .inconclusive_reason
+            .clone()
+            .or_else(|| liveness.explain_missing_bound());
         if let Some(why) = excuse.filter(|_| elapsed >= MAX_INCONCLUSIVE) {
             return Some(LivenessVerdict::Inconclusive(why));
         }
 
-        // The wait for a write can begin as late as the first response, so it can end after twice the bound.
+        // The wait for a write can begin as late as the first response, so it can end after twice
+        // the bound.
         let is_over = elapsed > liveness.bound() * 2 + MAX_CLIENT_PAUSE;
-        let is_idle = now.since(observer.last_event) >= MAX_INCONCLUSIVE && !liveness.has_pending_operation();
+        let is_idle =
+            now.since(observer.last_event) >= MAX_INCONCLUSIVE && !liveness.has_pending_operation();
         if !is_over && !is_idle {
             return None;
         }
@@ -259,18 +298,37 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
     }
 
     /// A violation in the run itself stays the first one, because only the run has a trace.
-    fn report_violations(&self, panic: Option<CaughtPanic>, outcome: &mut Outcome) -> LivenessVerdict {
+    fn report_violations(
+        &self,
+        panic: Option<CaughtPanic>,
+        outcome: &mut Outcome,
+    ) -> LivenessVerdict {
         let mut causes = Vec::new();
-        let checks =
-            check_invariants(self.scenario, &self.observer.monitor, panic, self.world.now(), &mut causes);
+        let checks = check_invariants(
+            self.scenario,
+            &self.observer.monitor,
+            panic,
+            self.world.now(),
+            &mut causes,
+        );
 
-        // Without its own kind, shrinking would move each violation into the extra time, where events cost nothing.
-        outcome.causes.extend(causes.iter().map(|cause| Cause::new(cause.check, "in-extra-time")));
+        // Without its own kind, shrinking would move each violation into the extra time, where
+        // events cost nothing.
+        outcome.causes.extend(
+            causes
+                .iter()
+                .map(|cause| Cause::new(cause.check, "in-extra-time")),
+        );
 
         let end = self.scenario.duration;
-        for mut check in checks.into_iter().filter(|check| check.verdict == Verdict::Invalid) {
-            let hint = format!("to trace it, set `liveness.after` to {end} and a longer `duration`");
-            let note = format!("\nthis happened in the extra time after the end of the run: {hint}");
+        for mut check in checks
+            .into_iter()
+            .filter(|check| check.verdict == Verdict::Invalid)
+        {
+            let hint =
+                format!("to trace it, set `liveness.after` to {end} and a longer `duration`");
+            let note =
+                format!("\nthis happened in the extra time after the end of the run: {hint}");
             check.detail = check.detail.map(|detail| detail + &note);
             check.at = None;
 
@@ -281,8 +339,19 @@ impl<'a, P: Process, C: Client<P>, M: Monitor<P::Observation>> ExtraTime<'a, P, 
     }
 
     fn cluster(&self) -> Cluster<'_, P, C, M> {
-        let ExtraTime { scenario, quorum, backlog, .. } = *self;
-        Cluster { scenario, world: self.world, monitor: &self.observer.monitor, quorum, backlog }
+        let ExtraTime {
+            scenario,
+            quorum,
+            backlog,
+            ..
+        } = *self;
+        Cluster {
+            scenario,
+            world: self.world,
+            monitor: &self.observer.monitor,
+            quorum,
+            backlog,
+        }
     }
 }
 
@@ -291,8 +360,12 @@ fn explain_interruption(watcher: &mut dyn Watcher) -> Option<String> {
         return None;
     }
 
-    let limit = watcher.describe_reached_limit().map_or(String::new(), |limit| format!(": {limit}"));
-    Some(format!("the extra time after the run was interrupted{limit}"))
+    let limit = watcher
+        .describe_reached_limit()
+        .map_or(String::new(), |limit| format!(": {limit}"));
+    Some(format!(
+        "the extra time after the run was interrupted{limit}"
+    ))
 }
 
 /// Returns the invocations that have no completion, the oldest first.
@@ -302,14 +375,20 @@ fn list_pending_operations(outcome: &Outcome) -> Vec<&Event> {
     let count = (2 * outcome.operations.total() as usize).saturating_sub(events.len());
 
     let mut seen = BTreeSet::new();
-    let latest = events.iter().rev().filter(|event| seen.insert(event.process));
-    let mut pending: Vec<&Event> = latest.filter(|event| event.kind == Kind::Invoke).take(count).collect();
+    let latest = events
+        .iter()
+        .rev()
+        .filter(|event| seen.insert(event.process));
+    let mut pending: Vec<&Event> = latest
+        .filter(|event| event.kind == Kind::Invoke)
+        .take(count)
+        .collect();
     pending.reverse();
     pending
 }
 
-/// Only an operation that starts in the extra time proves liveness. The response to an earlier operation may
-/// have been sent before the last fault.
+/// Only an operation that starts in the extra time proves liveness. The response to an earlier
+/// operation may have been sent before the last fault.
 struct ExtraTimeObserver<M> {
     monitor: M,
     liveness: LivenessChecker,
@@ -345,7 +424,11 @@ enum Demand {
 
 impl Demand {
     fn new(is_in_workload: bool) -> Self {
-        if is_in_workload { Demand::Open } else { Demand::None }
+        if is_in_workload {
+            Demand::Open
+        } else {
+            Demand::None
+        }
     }
 }
 
@@ -366,11 +449,18 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for ExtraTimeObserver<M
 
     fn on_operation(&mut self, event: Event) {
         let client = self.liveness.find_client(&event);
-        let is_new = self.liveness.find_invocation_time(&event).is_some_and(|at| at >= self.from);
+        let is_new = self
+            .liveness
+            .find_invocation_time(&event)
+            .is_some_and(|at| at >= self.from);
         self.liveness.observe(&event);
         self.last_event = self.last_event.max(event.time.unwrap_or_default());
 
-        let demand = if event.f.is_read() { &mut self.reads } else { &mut self.writes };
+        let demand = if event.f.is_read() {
+            &mut self.reads
+        } else {
+            &mut self.writes
+        };
         match event.kind {
             Kind::Invoke => {
                 self.operations += 1;

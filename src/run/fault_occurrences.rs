@@ -28,7 +28,8 @@ pub struct NodeFault {
     pub leads: bool,
 }
 
-/// Observes when and where faults occur, because scheduled faults can have random times and targets.
+/// Observes when and where faults occur, because scheduled faults can have random times and
+/// targets.
 #[derive(Default)]
 pub(super) struct FaultRecorder {
     pub(super) recorded: Vec<FaultOccurrence>,
@@ -49,23 +50,38 @@ impl FaultRecorder {
                     // If a fault crashes or pauses several nodes, each node gets its own record.
                     Crash(_) | Pause(_) | CrashLoop { .. } | RollingRestart { .. } => return,
                     Restart(_) => return self.restarted = Some(at),
-                    Clock { change: ClockChange::Ahead(_) | ClockChange::Back(_), .. } | Replace(_) => at,
+                    Clock {
+                        change: ClockChange::Ahead(_) | ClockChange::Back(_),
+                        ..
+                    }
+                    | Replace(_) => at,
                     Partition(_) | Links { .. } | Clock { .. } => end.unwrap_or(SimTime::MAX),
                     _ => end.unwrap_or(at),
                 };
                 if matches!(action, Heal) {
-                    let partitions = self.recorded.iter_mut().filter(|fault| fault.kind == "partition");
+                    let partitions = self
+                        .recorded
+                        .iter_mut()
+                        .filter(|fault| fault.kind == "partition");
                     partitions.for_each(|partition| partition.until = partition.until.min(at));
                 }
                 self.push(None, action.kind(), at, until);
             }
             Happening::Crashed { node, leads, .. } => {
-                self.node_faults.insert(NodeFault { counter: "crashes", node: *node, leads: *leads });
+                self.node_faults.insert(NodeFault {
+                    counter: "crashes",
+                    node: *node,
+                    leads: *leads,
+                });
                 self.end_faults_of_node(*node, at);
                 self.push(Some(*node), "crash", at, SimTime::MAX);
             }
             Happening::Paused { node, leads, lasts } => {
-                self.node_faults.insert(NodeFault { counter: "pauses", node: *node, leads: *leads });
+                self.node_faults.insert(NodeFault {
+                    counter: "pauses",
+                    node: *node,
+                    leads: *leads,
+                });
                 self.push(Some(*node), "pause", at, at + *lasts);
             }
             Happening::Started { node, .. } => {
@@ -81,13 +97,17 @@ impl FaultRecorder {
     /// If `node` is set, the fault ends no later than the next crash or restart of this node.
     fn push(&mut self, node: Option<NodeId>, kind: &'static str, at: SimTime, until: SimTime) {
         if self.recorded.len() < FaultOccurrence::MAX_RECORDED {
-            self.affected.extend(node.map(|node| (node, self.recorded.len())));
+            self.affected
+                .extend(node.map(|node| (node, self.recorded.len())));
             self.recorded.push(FaultOccurrence { kind, at, until });
         }
     }
 
     fn end_faults_of_node(&mut self, node: NodeId, at: SimTime) {
-        for (_, fault) in self.affected.extract_if(.., |(affected, _)| *affected == node) {
+        for (_, fault) in self
+            .affected
+            .extract_if(.., |(affected, _)| *affected == node)
+        {
             self.recorded[fault].until = self.recorded[fault].until.min(at);
         }
     }

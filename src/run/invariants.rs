@@ -12,7 +12,8 @@ use crate::monitor::{CONVERGENCE, Monitor, find_cause};
 use crate::scenario::Scenario;
 
 thread_local! {
-    /// The registry knows the checks of a protocol, but the protocol's own function creates the simulation.
+    /// The registry knows the checks of a protocol, but the protocol's own function creates the
+    /// simulation.
     static DECLARED_CHECKS: Cell<&'static [CheckSpec]> = const { Cell::new(&[]) };
 }
 
@@ -42,12 +43,22 @@ pub(super) fn check_invariants<O, M: Monitor<O>>(
     let mut checks = Vec::new();
     for &name in monitor.names() {
         let Some(violation) = monitor.violation(name) else {
-            checks.push(CheckResult { name, verdict: Verdict::Valid, detail: None, at: None });
+            checks.push(CheckResult {
+                name,
+                verdict: Verdict::Valid,
+                detail: None,
+                at: None,
+            });
             continue;
         };
 
         let detail = Some(format!("at {}: {}", violation.at, violation.detail));
-        checks.push(CheckResult { name, verdict: Verdict::Invalid, detail, at: Some(violation.at) });
+        checks.push(CheckResult {
+            name,
+            verdict: Verdict::Invalid,
+            detail,
+            at: Some(violation.at),
+        });
         causes.push(find_cause(monitor, violation));
     }
 
@@ -55,7 +66,12 @@ pub(super) fn check_invariants<O, M: Monitor<O>>(
     match panic {
         Some(panic) => {
             let detail = Some(format!("at {ended}: {panic}"));
-            checks.push(CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at: Some(ended) });
+            checks.push(CheckResult {
+                name: PANIC,
+                verdict: Verdict::Invalid,
+                detail,
+                at: Some(ended),
+            });
             causes.push(Cause::of_panic(PANIC, panic));
         }
         None => checks.extend(list_unreported_checks(monitor, ended)),
@@ -76,15 +92,23 @@ fn list_unreported_checks<O>(monitor: &impl Monitor<O>, ended: SimTime) -> Vec<C
         }
 
         let remedy = if name != CONVERGENCE.name {
-            "list it in `Violations::new`, return these from `Monitor::violations`, and pass the monitor to \
-             `Simulation::with_monitor`. If the check does not apply to these settings, use `Violations::only`"
+            "list it in `Violations::new`, return these from `Monitor::violations`, and pass the \
+             monitor to `Simulation::with_monitor`. If the check does not apply to these \
+             settings, use `Violations::only`"
         } else if monitor.convergence(ended, &[]).is_none() {
             "implement `Monitor::convergence`, and pass the monitor to `Simulation::with_monitor`"
         } else {
             continue;
         };
-        let detail = Some(format!("the protocol declares this check, but no monitor reports it: {remedy}"));
-        unreported.push(CheckResult { name, verdict: Verdict::Unknown, detail, at: None });
+        let detail = Some(format!(
+            "the protocol declares this check, but no monitor reports it: {remedy}"
+        ));
+        unreported.push(CheckResult {
+            name,
+            verdict: Verdict::Unknown,
+            detail,
+            at: None,
+        });
     }
     unreported
 }

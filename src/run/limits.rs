@@ -12,9 +12,11 @@ pub(super) struct RunLimitChecker {
     max_pending: u64,
     /// The total number of events at which the checker next checks all limits.
     next_check: u64,
-    /// The simulated time of the last check, and the number of events at the first check with the same time.
+    /// The simulated time of the last check, and the number of events at the first check with the
+    /// same time.
     instant: (SimTime, u64),
-    /// When the total of sent bytes reaches this value, the checker measures the messages in transit again.
+    /// When the total of sent bytes reaches this value, the checker measures the messages in
+    /// transit again.
     next_measurement: u64,
 }
 
@@ -30,10 +32,17 @@ impl RunLimitChecker {
     pub(super) fn new(limits: Limits) -> Self {
         let max_pending = limits.pending.min(MAX_PENDING);
         let instant = (SimTime::ZERO, 0);
-        RunLimitChecker { limits, max_pending, next_check: 0, instant, next_measurement: 0 }
+        RunLimitChecker {
+            limits,
+            max_pending,
+            next_check: 0,
+            instant,
+            next_measurement: 0,
+        }
     }
 
-    /// If the result is false, neither `find_reached_limit` nor `find_reached_message_limit` has work to do.
+    /// If the result is false, neither `find_reached_limit` nor `find_reached_message_limit` has
+    /// work to do.
     #[inline]
     pub(super) fn is_check_due(&self, events: u64, pending: usize, sent_bytes: u64) -> bool {
         self.are_counts_due(events, pending) || self.is_measurement_due(sent_bytes)
@@ -49,7 +58,8 @@ impl RunLimitChecker {
         sent_bytes >= self.next_measurement
     }
 
-    /// `measure` returns the total size of all messages in transit, and the size and sender of the largest.
+    /// `measure` returns the total size of all messages in transit, and the size and sender of the
+    /// largest.
     #[inline]
     pub(super) fn find_reached_message_limit(
         &mut self,
@@ -60,15 +70,26 @@ impl RunLimitChecker {
         if !self.is_measurement_due(sent_bytes) {
             return None;
         }
-        let Limits { message_bytes, transit_bytes, .. } = self.limits;
+        let Limits {
+            message_bytes,
+            transit_bytes,
+            ..
+        } = self.limits;
         self.next_measurement = sent_bytes.saturating_add(message_bytes.min(transit_bytes));
-        let (total, Some((bytes, sender))) = measure() else { return None };
+        let (total, Some((bytes, sender))) = measure() else {
+            return None;
+        };
         let (what, limit) = match bytes > message_bytes {
             true => (format!("a message of {bytes} bytes"), "message_bytes"),
             false if total <= transit_bytes => return None,
-            false => (format!("{total} bytes in transit, and the largest message"), "transit_bytes"),
+            false => (
+                format!("{total} bytes in transit, and the largest message"),
+                "transit_bytes",
+            ),
         };
-        Some(format!("the run was cut short at {now} with {what} from {sender}: see `limits.{limit}`"))
+        Some(format!(
+            "the run was cut short at {now} with {what} from {sender}: see `limits.{limit}`"
+        ))
     }
 
     /// `find_receiver` returns the node or client that handles the next event.
@@ -79,12 +100,24 @@ impl RunLimitChecker {
         find_receiver: impl FnOnce() -> Option<Address>,
     ) -> Option<String> {
         let is_due = self.are_counts_due(at.events, at.pending);
-        if is_due { self.check_all_limits(at, find_receiver()) } else { None }
+        if is_due {
+            self.check_all_limits(at, find_receiver())
+        } else {
+            None
+        }
     }
 
     #[cold]
     fn check_all_limits(&mut self, at: RunProgress, receiver: Option<Address>) -> Option<String> {
-        let (limits, RunProgress { next, events, pending, operations }) = (self.limits, at);
+        let (
+            limits,
+            RunProgress {
+                next,
+                events,
+                pending,
+                operations,
+            },
+        ) = (self.limits, at);
         if next != self.instant.0 {
             self.instant = (next, events);
         }
@@ -92,8 +125,11 @@ impl RunLimitChecker {
         let (what, limit) = if events >= limits.events {
             (format!("after {events} events"), "events")
         } else if at_once >= limits.events_at_once {
-            let place = receiver.map_or(String::new(), |node| format!("; the next event is at {node}"));
-            let what = format!("with {at_once} events at {next} and no progress in simulated time{place}");
+            let place = receiver.map_or(String::new(), |node| {
+                format!("; the next event is at {node}")
+            });
+            let what =
+                format!("with {at_once} events at {next} and no progress in simulated time{place}");
             (what, "events_at_once")
         } else if operations >= limits.operations {
             (format!("after {operations} operations"), "operations")
@@ -103,11 +139,15 @@ impl RunLimitChecker {
             self.next_check = limits.events.min(events.saturating_add(soonest));
             return None;
         } else if self.max_pending < limits.pending {
-            return Some(format!("the run was cut short with {pending} events pending at once"));
+            return Some(format!(
+                "the run was cut short with {pending} events pending at once"
+            ));
         } else {
             (format!("with {pending} events pending at once"), "pending")
         };
-        Some(format!("the run was cut short {what}: see `limits.{limit}`"))
+        Some(format!(
+            "the run was cut short {what}: see `limits.{limit}`"
+        ))
     }
 }
 
@@ -131,17 +171,32 @@ mod tests {
     }
 
     fn create_run_progress(next: u64, events: u64, pending: usize, operations: u64) -> RunProgress {
-        RunProgress { next: SimTime::from_ns(next), events, pending, operations }
+        RunProgress {
+            next: SimTime::from_ns(next),
+            events,
+            pending,
+            operations,
+        }
     }
 
     #[test]
     fn limit_that_ends_a_run_is_reported() {
         for (progress, name) in [
-            (create_run_progress(1, 100, 0, 0), "after 100 events: see `limits.events`"),
-            (create_run_progress(1, 1, 6, 0), "with 6 events pending at once: see `limits.pending`"),
-            (create_run_progress(1, 1, 5, 7), "after 7 operations: see `limits.operations`"),
+            (
+                create_run_progress(1, 100, 0, 0),
+                "after 100 events: see `limits.events`",
+            ),
+            (
+                create_run_progress(1, 1, 6, 0),
+                "with 6 events pending at once: see `limits.pending`",
+            ),
+            (
+                create_run_progress(1, 1, 5, 7),
+                "after 7 operations: see `limits.operations`",
+            ),
         ] {
-            let description = RunLimitChecker::new(LIMITS).find_reached_limit(progress, create_test_receiver);
+            let description =
+                RunLimitChecker::new(LIMITS).find_reached_limit(progress, create_test_receiver);
             assert_eq!(description, Some(format!("the run was cut short {name}")));
         }
         assert_eq!(
@@ -156,11 +211,18 @@ mod tests {
         let mut checker = RunLimitChecker::new(LIMITS);
         for event in 0..99 {
             let progress = create_run_progress(event / 10, event, 0, 0);
-            assert_eq!(checker.find_reached_limit(progress, create_test_receiver), None, "{event}");
+            assert_eq!(
+                checker.find_reached_limit(progress, create_test_receiver),
+                None,
+                "{event}"
+            );
         }
         // The checker skips most events, so the limit `events_at_once` is not exact.
         for begins in 0..30 {
-            let mut checker = RunLimitChecker::new(Limits { operations: 1_000, ..LIMITS });
+            let mut checker = RunLimitChecker::new(Limits {
+                operations: 1_000,
+                ..LIMITS
+            });
             let find_limit = |event: u64| {
                 let progress = create_run_progress(event.min(begins), event, 0, 0);
                 checker
@@ -171,7 +233,8 @@ mod tests {
             assert!((10..20).contains(&(over - begins)), "{begins}: {over}");
             assert!(
                 description.contains("with 10 events at ")
-                    && description.ends_with("; the next event is at n2: see `limits.events_at_once`"),
+                    && description
+                        .ends_with("; the next event is at n2: see `limits.events_at_once`"),
                 "{description}"
             );
         }
@@ -182,8 +245,11 @@ mod tests {
         for (each, over) in [(1, 7), (2, 14), (5, 35)] {
             let mut checker = RunLimitChecker::new(LIMITS);
             let progress = |event| create_run_progress(event, event, 0, event / each);
-            let found = (0..99)
-                .find(|&event| checker.find_reached_limit(progress(event), create_test_receiver).is_some());
+            let found = (0..99).find(|&event| {
+                checker
+                    .find_reached_limit(progress(event), create_test_receiver)
+                    .is_some()
+            });
             assert_eq!(found, Some(over));
         }
     }
@@ -193,18 +259,34 @@ mod tests {
         let mut checker = RunLimitChecker::new(LIMITS);
         let mut find_limit = |sent, total, largest| {
             let largest = Some((largest, Address::from(NodeId(2))));
-            checker.find_reached_message_limit(SimTime::from_ns(1_000_000_000), sent, || (total, largest))
+            checker.find_reached_message_limit(SimTime::from_ns(1_000_000_000), sent, || {
+                (total, largest)
+            })
         };
         assert_eq!(find_limit(50, 50, 50), None);
-        assert_eq!(find_limit(149, 2_000, 200), None, "too few bytes were sent since the last measurement");
-        let text = "the run was cut short at 1.000000000s with 1001 bytes in transit, and the largest message \
-            from n2: see `limits.transit_bytes`";
+        assert_eq!(
+            find_limit(149, 2_000, 200),
+            None,
+            "too few bytes were sent since the last measurement"
+        );
+        let text = "the run was cut short at 1.000000000s with 1001 bytes in transit, and the \
+             largest message from n2: see `limits.transit_bytes`";
         assert_eq!(find_limit(150, 1_001, 100).as_deref(), Some(text));
-        assert!(find_limit(250, 101, 101).unwrap().contains("with a message of 101 bytes from n2"));
-        // After each measurement, the checker waits for `min(message_bytes, transit_bytes)` more bytes.
-        let mut checker = RunLimitChecker::new(Limits { transit_bytes: 10, ..LIMITS });
+        assert!(
+            find_limit(250, 101, 101)
+                .unwrap()
+                .contains("with a message of 101 bytes from n2")
+        );
+        // After each measurement, the checker waits for `min(message_bytes, transit_bytes)` more
+        // bytes.
+        let mut checker = RunLimitChecker::new(Limits {
+            transit_bytes: 10,
+            ..LIMITS
+        });
         let mut find_limit = |sent| {
-            checker.find_reached_message_limit(SimTime::ZERO, sent, || (sent, Some((1, NodeId(2).into()))))
+            checker.find_reached_message_limit(SimTime::ZERO, sent, || {
+                (sent, Some((1, NodeId(2).into())))
+            })
         };
         assert_eq!(find_limit(5), None);
         assert!(find_limit(15).unwrap().contains("with 15 bytes in transit"));
@@ -212,9 +294,15 @@ mod tests {
 
     #[test]
     fn nearly_full_event_queue_ends_a_run() {
-        let mut checker = RunLimitChecker::new(Limits { pending: u64::MAX, ..LIMITS });
+        let mut checker = RunLimitChecker::new(Limits {
+            pending: u64::MAX,
+            ..LIMITS
+        });
         let description = checker
-            .find_reached_limit(create_run_progress(1, 1, EventQueue::MAX_LEN - 1, 0), create_test_receiver)
+            .find_reached_limit(
+                create_run_progress(1, 1, EventQueue::MAX_LEN - 1, 0),
+                create_test_receiver,
+            )
             .unwrap();
         assert!(description.ends_with("pending at once"), "{description}");
     }

@@ -10,12 +10,14 @@
 //!                 |<---------- bound ----------->|          end
 //! ```
 //!
-//! The bound starts after the faults, because a single crash can prevent consensus in an asynchronous network
-//! (Fischer, Lynch and Paterson, 1985).
+//! The bound starts after the faults, because a single crash can prevent consensus in an
+//! asynchronous network (Fischer, Lynch and Paterson, 1985).
 
 use std::collections::BTreeMap;
 
-use super::stall::{LivenessBound, LivenessScope, ReadWriteFilter, Stall, explain_unsuitable_timeout};
+use super::stall::{
+    LivenessBound, LivenessScope, ReadWriteFilter, Stall, explain_unsuitable_timeout,
+};
 use crate::base::{Probability, SimDuration, SimTime};
 use crate::faults::{Action, ClockChange, Fault};
 use crate::history::{Event, History, Kind};
@@ -23,9 +25,11 @@ use crate::scenario::Scenario;
 
 #[derive(Clone)]
 pub(super) struct LivenessChecker {
-    /// Time after which no fault can separate replicas. The error explains why faults may last until the run ends.
+    /// Time after which no fault can separate replicas. The error explains why faults may last
+    /// until the run ends.
     faults_end: Result<SimTime, String>,
-    /// Time at which the liveness bound starts. The error explains why the run has no liveness bound.
+    /// Time at which the liveness bound starts. The error explains why the run has no liveness
+    /// bound.
     from: Result<SimTime, String>,
     bound: SimDuration,
     default_bound: SimDuration,
@@ -42,7 +46,8 @@ pub(super) struct LivenessChecker {
     clients: Vec<ClientWaitState>,
     /// The pending operations of each client, by process.
     pending: Vec<BTreeMap<u64, PendingOperation>>,
-    /// The groups `Reads` and `Writes` contain only clients that got a response after the end of faults.
+    /// The groups `Reads` and `Writes` contain only clients that got a response after the end of
+    /// faults.
     groups: [ClientWaitState; 3],
     /// The first late response to any single client, to writes, to reads, and to all operations.
     late: [Option<Stall>; 4],
@@ -52,8 +57,8 @@ pub(super) struct LivenessChecker {
     backlog: u64,
 }
 
-/// When faults end, a cluster first executes the requests that arrived during the faults. Open-loop clients
-/// do not wait for responses, and can send any number of requests.
+/// When faults end, a cluster first executes the requests that arrived during the faults. Open-loop
+/// clients do not wait for responses, and can send any number of requests.
 const MAX_BACKLOG: u64 = 1_000;
 
 pub(super) struct ClusterState<'w> {
@@ -84,39 +89,74 @@ enum BoundStart {
 }
 
 impl LivenessChecker {
-    /// `recovery` is the maximum time from the end of faults until the cluster serves requests again.
+    /// `recovery` is the maximum time from the end of faults until the cluster serves requests
+    /// again.
     pub(super) fn new(scenario: &Scenario, recovery: SimDuration) -> Self {
-        let (faults_end, loss) = (find_end_of_faults(scenario), find_loss_probability_after_faults(scenario));
+        let (faults_end, loss) = (
+            find_end_of_faults(scenario),
+            find_loss_probability_after_faults(scenario),
+        );
         let endless = find_endless_random_fault(scenario, loss);
-        // A link that loses every message is no random fault: the replica behind the link always differs.
-        let random_loss =
-            if loss == Probability::ALWAYS { scenario.network.max_partial_loss() } else { loss };
+        // A link that loses every message is no random fault: the replica behind the link always
+        // differs.
+        let random_loss = if loss == Probability::ALWAYS {
+            scenario.network.max_partial_loss()
+        } else {
+            loss
+        };
         let random_fault = find_endless_random_fault(scenario, random_loss);
-        let no_bound = endless.as_ref().filter(|_| scenario.liveness.within.is_none());
-        let no_bound = no_bound.map(|why| format!("{why}, and the scenario sets no `liveness.within`"));
+        let no_bound = endless
+            .as_ref()
+            .filter(|_| scenario.liveness.within.is_none());
+        let no_bound =
+            no_bound.map(|why| format!("{why}, and the scenario sets no `liveness.within`"));
         let (has_faults, clients) = (has_scheduled_faults(scenario), &scenario.clients);
         let default_bound = recovery + estimate_max_operation_time(scenario, ROUNDS, ROUND_TRIPS);
         // If most elections fail, a `liveness.within` from a preset would cause false violations.
         let within = scenario.liveness.within.filter(|_| default_bound <= DAY);
-        let max_attempt_duration = Some(estimate_max_operation_time(scenario, 1, ROUND_TRIPS_OF_FIRST_WRITE));
-        let all_operations = ClientWaitState { max_attempt_duration, ..ClientWaitState::default() };
+        let max_attempt_duration = Some(estimate_max_operation_time(
+            scenario,
+            1,
+            ROUND_TRIPS_OF_FIRST_WRITE,
+        ));
+        let all_operations = ClientWaitState {
+            max_attempt_duration,
+            ..ClientWaitState::default()
+        };
         let bound = within.unwrap_or(default_bound.max(MIN_BOUND));
 
         LivenessChecker {
-            from: faults_end.clone().and_then(|end| no_bound.map_or(Ok(end), Err)),
+            from: faults_end
+                .clone()
+                .and_then(|end| no_bound.map_or(Ok(end), Err)),
             faults_end: faults_end.and_then(|end| random_fault.map_or(Ok(end), Err)),
             bound,
             default_bound: default_bound.max(MIN_BOUND),
-            unsuitable_timeout: if bound > DAY { explain_unsuitable_timeout(scenario) } else { None },
-            start: if has_faults { BoundStart::LastFault } else { BoundStart::StartOfRun },
+            unsuitable_timeout: if bound > DAY {
+                explain_unsuitable_timeout(scenario)
+            } else {
+                None
+            },
+            start: if has_faults {
+                BoundStart::LastFault
+            } else {
+                BoundStart::StartOfRun
+            },
             has_faults,
             lost_percent: calculate_lost_message_percent(loss),
             checks_each_client: has_faults || scenario.liveness.within.is_some(),
-            clients_stop: clients.until.filter(|_| !clients.reads_back).map(|until| SimTime::ZERO + until),
+            clients_stop: clients
+                .until
+                .filter(|_| !clients.reads_back)
+                .map(|until| SimTime::ZERO + until),
             workload_end: scenario.end_of_workload(),
             clients: vec![ClientWaitState::default(); clients.clients as usize],
             pending: vec![BTreeMap::new(); clients.clients as usize],
-            groups: [ClientWaitState::default(), ClientWaitState::default(), all_operations],
+            groups: [
+                ClientWaitState::default(),
+                ClientWaitState::default(),
+                all_operations,
+            ],
             late: Default::default(),
             last_write: None,
             is_open_loop: clients.open.is_some(),
@@ -124,7 +164,8 @@ impl LivenessChecker {
         }
     }
 
-    /// A clock that `clock.poll` steps is a fault like a scheduled step, but its time is known only after the run.
+    /// A clock that `clock.poll` steps is a fault like a scheduled step, but its time is known only
+    /// after the run.
     pub(super) fn count_clock_steps_as_faults(&mut self, steps_end: SimTime, history: &History) {
         if !self.from.as_ref().is_ok_and(|from| *from < steps_end) {
             return;
@@ -139,8 +180,14 @@ impl LivenessChecker {
         }
     }
 
-    /// Returns the checker of the extra time. `unanswered` counts the operations of the run without a response.
-    pub(super) fn continue_after_run(&self, from: SimTime, pending: &[&Event], unanswered: u64) -> Self {
+    /// Returns the checker of the extra time. `unanswered` counts the operations of the run without
+    /// a response.
+    pub(super) fn continue_after_run(
+        &self,
+        from: SimTime,
+        pending: &[&Event],
+        unanswered: u64,
+    ) -> Self {
         let mut checker = self.restart_bound(from, BoundStart::EndOfRun);
         checker.lost_percent = None;
         checker.clients_stop = None;
@@ -154,20 +201,30 @@ impl LivenessChecker {
 
     /// Returns a checker that has observed no operation.
     fn restart_bound(&self, from: SimTime, start: BoundStart) -> Self {
-        let mut checker = LivenessChecker { from: Ok(from), start, backlog: 0, ..self.clone() };
+        let mut checker = LivenessChecker {
+            from: Ok(from),
+            start,
+            backlog: 0,
+            ..self.clone()
+        };
         checker.late = Default::default();
         checker.pending.fill(BTreeMap::new());
 
         for state in checker.clients.iter_mut().chain(&mut checker.groups) {
             let max_attempt_duration = state.max_attempt_duration;
-            *state = ClientWaitState { max_attempt_duration, ..ClientWaitState::default() };
+            *state = ClientWaitState {
+                max_attempt_duration,
+                ..ClientWaitState::default()
+            };
         }
         checker
     }
 
     #[inline]
     pub(super) fn observe(&mut self, event: &Event) {
-        let (Some(now), false) = (event.time, self.clients.is_empty()) else { return };
+        let (Some(now), false) = (event.time, self.clients.is_empty()) else {
+            return;
+        };
         let is_read = event.f.is_read();
         if event.kind == Kind::Ok && !is_read {
             self.last_write = Some(now);
@@ -179,19 +236,33 @@ impl LivenessChecker {
             _ => {}
         }
         let client = self.find_client(event);
-        let group = if is_read { ReadWriteFilter::Reads } else { ReadWriteFilter::Writes };
+        let group = if is_read {
+            ReadWriteFilter::Reads
+        } else {
+            ReadWriteFilter::Writes
+        };
         if event.kind == Kind::Invoke {
             let group = self.clients[client].is_served.then_some(group);
             self.clients[client].start_operation(now);
             self.groups[ReadWriteFilter::Anything as usize].start_operation(now);
-            group.into_iter().for_each(|group| self.groups[group as usize].start_operation(now));
-            self.pending[client].insert(event.process, PendingOperation { invocation: event.clone(), group });
+            group
+                .into_iter()
+                .for_each(|group| self.groups[group as usize].start_operation(now));
+            self.pending[client].insert(
+                event.process,
+                PendingOperation {
+                    invocation: event.clone(),
+                    group,
+                },
+            );
             return;
         }
         let operation = self.pending[client].remove(&event.process);
         let waiters = [group, ReadWriteFilter::Anything].map(LivenessScope::All);
         for waiter in [LivenessScope::Client(client), waiters[0], waiters[1]] {
-            let own = operation.as_ref().filter(|operation| operation.belongs_to(waiter));
+            let own = operation
+                .as_ref()
+                .filter(|operation| operation.belongs_to(waiter));
             let (invocation, bound) = (own.map(|operation| &operation.invocation), self.bound);
             let state = self.get_client_wait_state(waiter);
             if let Some(wait) = state.end_operation(invocation, event.kind, [from, now], bound) {
@@ -208,10 +279,17 @@ impl LivenessChecker {
         invocation: Option<&Event>,
         [from, now]: [SimTime; 2],
     ) {
-        let index = if let LivenessScope::All(group) = waiter { 1 + group as usize } else { 0 };
+        let index = if let LivenessScope::All(group) = waiter {
+            1 + group as usize
+        } else {
+            0
+        };
         if self.late[index].is_none() {
             let stall = wait.create_stall(waiter, invocation.cloned(), from);
-            self.late[index] = stall.map(|stall| Stall { answered: Some(now), ..stall });
+            self.late[index] = stall.map(|stall| Stall {
+                answered: Some(now),
+                ..stall
+            });
         }
     }
 
@@ -223,7 +301,10 @@ impl LivenessChecker {
 
     /// Returns the start of the pending operation that `completion` completes.
     pub(super) fn find_invocation_time(&self, completion: &Event) -> Option<SimTime> {
-        self.pending[self.find_client(completion)].get(&completion.process)?.invocation.time
+        self.pending[self.find_client(completion)]
+            .get(&completion.process)?
+            .invocation
+            .time
     }
 
     /// Returns true if `client` has started an operation since its last response.
@@ -244,8 +325,13 @@ impl LivenessChecker {
             LivenessScope::Client(client) => &self.pending[client..=client],
             LivenessScope::All(_) => &self.pending,
         };
-        let own = clients.iter().flat_map(BTreeMap::values).filter(|operation| operation.belongs_to(waiter));
-        own.map(|operation| &operation.invocation).min_by_key(|event| (event.time, event.process)).cloned()
+        let own = clients
+            .iter()
+            .flat_map(BTreeMap::values)
+            .filter(|operation| operation.belongs_to(waiter));
+        own.map(|operation| &operation.invocation)
+            .min_by_key(|event| (event.time, event.process))
+            .cloned()
     }
 
     fn get_client_wait_state(&mut self, waiter: LivenessScope) -> &mut ClientWaitState {
@@ -255,13 +341,15 @@ impl LivenessChecker {
         }
     }
 
-    /// Returns true if every connected client got a response after the faults, and a write completed after `since`.
+    /// Returns true if every connected client got a response after the faults, and a write
+    /// completed after `since`.
     pub(super) fn has_served_all_clients(
         &self,
         since: SimTime,
         is_connected: impl Fn(usize) -> bool,
     ) -> bool {
-        let is_served = |(client, state): (usize, &ClientWaitState)| state.is_served || !is_connected(client);
+        let is_served =
+            |(client, state): (usize, &ClientWaitState)| state.is_served || !is_connected(client);
         // A workload may have no reads.
         let reads = &self.groups[ReadWriteFilter::Reads as usize];
         self.late.iter().all(Option::is_none)
@@ -270,10 +358,13 @@ impl LivenessChecker {
             && self.clients.iter().enumerate().all(is_served)
     }
 
-    /// Returns true if the clients were served after the last fault, and until their workload ended.
+    /// Returns true if the clients were served after the last fault, and until their workload
+    /// ended.
     pub(super) fn has_served_workload(&self) -> bool {
         let is_served = |state: &ClientWaitState| state.is_served && state.wait.is_none();
-        self.from.as_ref().is_ok_and(|from| *from < self.workload_end)
+        self.from
+            .as_ref()
+            .is_ok_and(|from| *from < self.workload_end)
             && self.late.iter().all(Option::is_none)
             && self.clients.iter().all(is_served)
     }
@@ -282,9 +373,14 @@ impl LivenessChecker {
         self.from.as_ref().is_ok_and(|from| now >= *from)
     }
 
-    /// At the end of the run, every replica must have applied all log entries older than the returned time.
+    /// At the end of the run, every replica must have applied all log entries older than the
+    /// returned time.
     pub(super) fn calculate_convergence_deadline(&self, end: SimTime) -> Option<SimTime> {
-        let from = *self.from.as_ref().ok().filter(|from| self.has_faults && end >= **from)?;
+        let from = *self
+            .from
+            .as_ref()
+            .ok()
+            .filter(|from| self.has_faults && end >= **from)?;
         (end.since(from) >= self.bound).then(|| from + (end.since(from) - self.bound))
     }
 
@@ -292,7 +388,8 @@ impl LivenessChecker {
         match &self.faults_end {
             Err(why) => Some(why.clone()),
             Ok(over) if self.has_faults && *over + CATCH_UP > end => Some(format!(
-                "faults may last until {over}, the run ends at {end}, and replicas may take {CATCH_UP} to catch up"
+                "faults may last until {over}, the run ends at {end}, and replicas may take \
+                 {CATCH_UP} to catch up"
             )),
             Ok(_) => None,
         }
@@ -303,10 +400,17 @@ impl LivenessChecker {
             return LivenessVerdict::Inconclusive("there are no clients".to_owned());
         }
 
-        match self.find_start_of_bound(end, state).and_then(|from| self.find_stall(from, end, state)) {
+        match self
+            .find_start_of_bound(end, state)
+            .and_then(|from| self.find_stall(from, end, state))
+        {
             Err(why) => LivenessVerdict::Undecided(why),
             Ok(None) => LivenessVerdict::Live,
-            Ok(Some(stall)) => match state.inconclusive_reason.clone().or_else(|| self.explain_backlog()) {
+            Ok(Some(stall)) => match state
+                .inconclusive_reason
+                .clone()
+                .or_else(|| self.explain_backlog())
+            {
                 Some(why) => LivenessVerdict::Inconclusive(why),
                 None => LivenessVerdict::Stalled(stall),
             },
@@ -316,7 +420,12 @@ impl LivenessChecker {
     fn explain_backlog(&self) -> Option<String> {
         let has_backlog = self.is_open_loop && self.backlog > MAX_BACKLOG;
         let why = "operations had no response when the faults ended";
-        has_backlog.then(|| format!("{} {why}, and the cluster must execute them first", self.backlog))
+        has_backlog.then(|| {
+            format!(
+                "{} {why}, and the cluster must execute them first",
+                self.backlog
+            )
+        })
     }
 
     /// The error explains why the waits so far prove nothing.
@@ -328,20 +437,38 @@ impl LivenessChecker {
     ) -> Result<Option<Stall>, String> {
         let connected: Vec<bool> = (0..self.clients.len()).map(&state.is_connected).collect();
         // A client that reaches only some nodes may get responses to reads, but not to writes.
-        let served_are_connected = self.clients.iter().zip(&connected).all(|(own, is)| !own.is_served || *is);
+        let served_are_connected = self
+            .clients
+            .iter()
+            .zip(&connected)
+            .all(|(own, is)| !own.is_served || *is);
         let is_checked = |waiter: LivenessScope| match waiter {
             LivenessScope::Client(_) => self.checks_each_client,
             LivenessScope::All(ReadWriteFilter::Anything) => !connected.contains(&false),
-            LivenessScope::All(ReadWriteFilter::Reads | ReadWriteFilter::Writes) => served_are_connected,
+            LivenessScope::All(ReadWriteFilter::Reads | ReadWriteFilter::Writes) => {
+                served_are_connected
+            }
         };
 
         // The widest scope describes a stall best.
-        if let Some(late) = self.late.iter().rev().flatten().find(|late| is_checked(late.scope)) {
+        if let Some(late) = self
+            .late
+            .iter()
+            .rev()
+            .flatten()
+            .find(|late| is_checked(late.scope))
+        {
             return Ok(Some(late.clone()));
         }
 
-        let groups = [ReadWriteFilter::Anything, ReadWriteFilter::Writes, ReadWriteFilter::Reads];
-        let clients = (0..self.clients.len()).filter(|client| connected[*client]).map(LivenessScope::Client);
+        let groups = [
+            ReadWriteFilter::Anything,
+            ReadWriteFilter::Writes,
+            ReadWriteFilter::Reads,
+        ];
+        let clients = (0..self.clients.len())
+            .filter(|client| connected[*client])
+            .map(LivenessScope::Client);
         let waiters = groups.map(LivenessScope::All).into_iter().chain(clients);
         let mut paused = None;
         let mut unfinished = None;
@@ -353,7 +480,9 @@ impl LivenessChecker {
             waiting.add_waiting_time(from, self.bound, end);
             let Some(wait) = waiting.wait else { continue };
 
-            let operation = self.find_oldest_pending_operation(waiter).or(waiting.given_up);
+            let operation = self
+                .find_oldest_pending_operation(waiter)
+                .or(waiting.given_up);
             if let Some(stall) = wait.create_stall(waiter, operation, from) {
                 return Ok(Some(stall));
             }
@@ -370,22 +499,35 @@ impl LivenessChecker {
 
         // If clients pause between operations, a missing response is not always a violation.
         let Some((client, waited)) = paused else {
-            // A stall that has not yet exceeded the bound proves neither liveness nor its violation.
-            return unfinished
-                .map_or(Ok(None), |open_for| Err(format!("a wait of {open_for} was still open at the end")));
+            // A stall that has not yet exceeded the bound proves neither liveness nor its
+            // violation.
+            return unfinished.map_or(Ok(None), |open_for| {
+                Err(format!("a wait of {open_for} was still open at the end"))
+            });
         };
-        let story = format!("an operation was pending for only {waited} of the necessary {}", self.bound);
+        let story = format!(
+            "an operation was pending for only {waited} of the necessary {}",
+            self.bound
+        );
         Err(format!("client {client} got no response, but {story}"))
     }
 
-    fn find_start_of_bound(&self, end: SimTime, state: &ClusterState<'_>) -> Result<SimTime, String> {
+    fn find_start_of_bound(
+        &self,
+        end: SimTime,
+        state: &ClusterState<'_>,
+    ) -> Result<SimTime, String> {
         let from = self.from.clone()?;
         state.can_complete.clone()?;
         if let Some(stop) = self.clients_stop.filter(|stop| *stop <= from) {
-            return Err(format!("clients begin no operation after {stop}, and faults may last until {from}"));
+            return Err(format!(
+                "clients begin no operation after {stop}, and faults may last until {from}"
+            ));
         }
         if end < from {
-            return Err(format!("faults may last until {from}, and the run ends at {end}"));
+            return Err(format!(
+                "faults may last until {from}, and the run ends at {end}"
+            ));
         }
 
         let left = end.since(from);
@@ -393,20 +535,34 @@ impl LivenessChecker {
             return Ok(from);
         }
 
-        let since = if self.has_faults { "after the last fault" } else { "after its start" };
-        let too_short = || format!("the run ends {left} {since}, and the liveness bound is {}", self.bound);
+        let since = if self.has_faults {
+            "after the last fault"
+        } else {
+            "after its start"
+        };
+        let too_short = || {
+            format!(
+                "the run ends {left} {since}, and the liveness bound is {}",
+                self.bound
+            )
+        };
         Err(self.explain_missing_bound().unwrap_or_else(too_short))
     }
 
     pub(super) fn explain_missing_bound(&self) -> Option<String> {
-        let why = "the election timeouts are too short or too similar, so no leader may stay elected";
-        let setting =
-            self.unsuitable_timeout.as_ref().map_or(String::new(), |setting| format!(": {setting}"));
+        let why =
+            "the election timeouts are too short or too similar, so no leader may stay elected";
+        let setting = self
+            .unsuitable_timeout
+            .as_ref()
+            .map_or(String::new(), |setting| format!(": {setting}"));
         (self.bound > DAY).then(|| format!("{why}{setting}"))
     }
 
     pub(super) fn describe_last_write(&self, end: SimTime) -> String {
-        let Some(at) = self.last_write else { return "no write completed".to_owned() };
+        let Some(at) = self.last_write else {
+            return "no write completed".to_owned();
+        };
         format!("the last write completed {} before the end", end.since(at))
     }
 
@@ -415,7 +571,9 @@ impl LivenessChecker {
         let mut premise = match self.start {
             BoundStart::StartOfRun => "the scenario schedules no fault".to_owned(),
             BoundStart::LastFault => format!("all faults ended at {from}"),
-            BoundStart::LastClockStep => format!("the steps of clocks (`clock.poll`) ended at {from}"),
+            BoundStart::LastClockStep => {
+                format!("the steps of clocks (`clock.poll`) ended at {from}")
+            }
             BoundStart::EndOfRun => "the run went on past its end without faults".to_owned(),
         };
 
@@ -424,7 +582,12 @@ impl LivenessChecker {
         }
 
         let is_in_extra_time = self.start == BoundStart::EndOfRun;
-        LivenessBound { length: self.bound, default_length: self.default_bound, premise, is_in_extra_time }
+        LivenessBound {
+            length: self.bound,
+            default_length: self.default_bound,
+            premise,
+            is_in_extra_time,
+        }
     }
 }
 
@@ -469,23 +632,41 @@ struct ClientWait {
 
 impl ClientWait {
     fn new(now: SimTime) -> Self {
-        ClientWait { since: now, attempt: Some(now), ..ClientWait::default() }
+        ClientWait {
+            since: now,
+            attempt: Some(now),
+            ..ClientWait::default()
+        }
     }
 
     /// Returns `None` if the wait is not too long.
-    fn create_stall(&self, scope: LivenessScope, operation: Option<Event>, from: SimTime) -> Option<Stall> {
-        Some(Stall { scope, operation, since: self.since.max(from), limit: self.limit?, answered: None })
+    fn create_stall(
+        &self,
+        scope: LivenessScope,
+        operation: Option<Event>,
+        from: SimTime,
+    ) -> Option<Stall> {
+        Some(Stall {
+            scope,
+            operation,
+            since: self.since.max(from),
+            limit: self.limit?,
+            answered: None,
+        })
     }
 }
 
 impl ClientWaitState {
     fn start_operation(&mut self, now: SimTime) {
         self.pending += 1;
-        self.wait.get_or_insert_with(|| ClientWait::new(now)).attempt.get_or_insert(now);
+        self.wait
+            .get_or_insert_with(|| ClientWait::new(now))
+            .attempt
+            .get_or_insert(now);
     }
 
-    /// `invocation` is `None` if `start_operation` did not count the operation. Returns the wait if the response
-    /// is late.
+    /// `invocation` is `None` if `start_operation` did not count the operation. Returns the wait if
+    /// the response is late.
     #[inline]
     fn end_operation(
         &mut self,
@@ -506,20 +687,35 @@ impl ClientWaitState {
             self.add_waiting_time(from, bound, now);
             self.is_served = true;
         }
-        let wait = std::mem::replace(&mut self.wait, (self.pending > 0).then(|| ClientWait::new(now)));
+        let wait = std::mem::replace(
+            &mut self.wait,
+            (self.pending > 0).then(|| ClientWait::new(now)),
+        );
         wait.filter(|wait| wait.limit.is_some() && invocation.is_some())
     }
 
     /// Time without a pending operation does not count as waiting time.
     fn add_waiting_time(&mut self, from: SimTime, bound: SimDuration, now: SimTime) {
         let Some(wait) = &mut self.wait else { return };
-        let Some(attempt) = wait.attempt.take() else { return };
-        let max_attempt = self.max_attempt_duration.unwrap_or(SimDuration::from_ns(u64::MAX));
+        let Some(attempt) = wait.attempt.take() else {
+            return;
+        };
+        let max_attempt = self
+            .max_attempt_duration
+            .unwrap_or(SimDuration::from_ns(u64::MAX));
         // `max_attempt` applies only after the recovery period `bound` has passed.
-        let recovered = if self.is_served { wait.since.max(from) } else { from } + bound;
+        let recovered = if self.is_served {
+            wait.since.max(from)
+        } else {
+            from
+        } + bound;
         for (start, waited, max) in [
             (attempt.max(from), &mut wait.waited, bound),
-            (attempt.max(recovered), &mut wait.waited_after_recovery, max_attempt),
+            (
+                attempt.max(recovered),
+                &mut wait.waited_after_recovery,
+                max_attempt,
+            ),
         ] {
             let left = max - *waited;
             if now.since(start) > left {
@@ -532,8 +728,8 @@ impl ClientWaitState {
 
 const CATCH_UP: SimDuration = SimDuration::from_secs(5);
 const MIN_BOUND: SimDuration = SimDuration::from_secs(5);
-/// If most elections fail, the calculated liveness bound exceeds a day. Elections fail if the election
-/// timeouts are shorter than a round trip, or almost the same on all nodes.
+/// If most elections fail, the calculated liveness bound exceeds a day. Elections fail if the
+/// election timeouts are shorter than a round trip, or almost the same on all nodes.
 const DAY: SimDuration = SimDuration::from_secs(24 * 3600);
 /// A client may have to try every node twice before a node serves its request.
 const ROUNDS: u64 = 2;
@@ -541,7 +737,8 @@ const ROUNDS: u64 = 2;
 const ROUND_TRIPS: u64 = 20;
 /// The first write of a client opens a session. In some protocols, each write has two phases.
 const ROUND_TRIPS_OF_FIRST_WRITE: u64 = 5;
-/// If more than 5 % of the messages are lost, there is no default liveness bound, and replicas may differ.
+/// If more than 5 % of the messages are lost, there is no default liveness bound, and replicas may
+/// differ.
 const MAX_LOST_PERCENT: f64 = 5.0;
 
 pub(super) fn has_scheduled_faults(scenario: &Scenario) -> bool {
@@ -554,16 +751,28 @@ fn find_end_of_faults(scenario: &Scenario) -> Result<SimTime, String> {
     }
     let end_of = |fault: &Fault| {
         let end = fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample());
-        let endless = || format!("the `{}` fault may go on to the end of the run", fault.action.kind());
-        end.map(|end| end + find_delay_of_timers(fault)).ok_or_else(endless)
+        let endless = || {
+            format!(
+                "the `{}` fault may go on to the end of the run",
+                fault.action.kind()
+            )
+        };
+        end.map(|end| end + find_delay_of_timers(fault))
+            .ok_or_else(endless)
     };
-    scenario.faults.iter().try_fold(SimTime::ZERO, |end, fault| Ok(end.max(end_of(fault)?)))
+    scenario
+        .faults
+        .iter()
+        .try_fold(SimTime::ZERO, |end, fault| Ok(end.max(end_of(fault)?)))
 }
 
 /// A clock that is set back delays the pending timers of its node.
 fn find_delay_of_timers(fault: &Fault) -> SimDuration {
     match fault.action {
-        Action::Clock { change: ClockChange::Back(by), .. } => by,
+        Action::Clock {
+            change: ClockChange::Back(by),
+            ..
+        } => by,
         _ => SimDuration::ZERO,
     }
 }
@@ -579,14 +788,18 @@ fn find_endless_random_fault(scenario: &Scenario, loss: Probability) -> Option<S
     } else {
         return None;
     };
-    scenario.liveness.healing.is_none().then(|| format!("{what} to the end of the run"))
+    scenario
+        .liveness
+        .healing
+        .is_none()
+        .then(|| format!("{what} to the end of the run"))
 }
 
-/// In each round, a client sends its operation to every node once. The node that serves the operation then
-/// needs `round_trips` round trips.
+/// In each round, a client sends its operation to every node once. The node that serves the
+/// operation then needs `round_trips` round trips.
 fn estimate_max_operation_time(scenario: &Scenario, rounds: u64, round_trips: u64) -> SimDuration {
-    // An operation needs at least four messages. The probability that more than `lost_attempts` consecutive
-    // attempts fail is at most 1e-6.
+    // An operation needs at least four messages. The probability that more than `lost_attempts`
+    // consecutive attempts fail is at most 1e-6.
     let fails = (4.0 * find_loss_probability_after_faults(scenario).as_f64()).min(0.9);
     let (mut lost_attempts, mut chance) = (0, fails);
     while chance > 1e-6 {
@@ -603,7 +816,10 @@ pub(super) fn explain_short_client_timeout(scenario: &Scenario) -> Option<String
     let max = scenario.estimate_slow_round_trip() * ROUND_TRIPS_OF_FIRST_WRITE;
     let limit = scenario.clients.timeout;
     (limit < max).then(|| {
-        format!("clients give up an operation after {limit} (`clients.timeout`), and a write may take {max}")
+        format!(
+            "clients give up an operation after {limit} (`clients.timeout`), and a write may \
+             take {max}"
+        )
     })
 }
 
@@ -615,7 +831,11 @@ fn calculate_lost_message_percent(loss: Probability) -> Option<f64> {
 /// If the scenario ends all faults, random losses end too.
 fn find_loss_probability_after_faults(scenario: &Scenario) -> Probability {
     let heals = scenario.liveness.healing.is_some();
-    if heals { Probability::NEVER } else { scenario.network.max_loss_probability() }
+    if heals {
+        Probability::NEVER
+    } else {
+        scenario.network.max_loss_probability()
+    }
 }
 
 #[cfg(test)]
@@ -628,7 +848,8 @@ mod tests {
         SimTime::ZERO + SimDuration::from_secs(secs)
     }
 
-    /// Client 0 has the even process numbers. Faults end at 10 s. Clients must then get responses within 5 s.
+    /// Client 0 has the even process numbers. Faults end at 10 s. Clients must then get responses
+    /// within 5 s.
     fn create_liveness_check(events: &[(u64, u64, Kind)]) -> LivenessChecker {
         let mut liveness = LivenessChecker {
             faults_end: Ok(time_from_secs(10)),
@@ -660,12 +881,27 @@ mod tests {
 
     fn observe(liveness: &mut LivenessChecker, secs: u64, process: u64, kind: Kind, f: Function) {
         let (key, value, time) = (None, Value::Nil, Some(time_from_secs(secs)));
-        liveness.observe(&Event { process, kind, f, key, value, time });
+        liveness.observe(&Event {
+            process,
+            kind,
+            f,
+            key,
+            value,
+            time,
+        });
     }
 
-    fn check_liveness_at(liveness: &LivenessChecker, end: u64, disconnected: &[usize]) -> LivenessVerdict {
+    fn check_liveness_at(
+        liveness: &LivenessChecker,
+        end: u64,
+        disconnected: &[usize],
+    ) -> LivenessVerdict {
         let is_connected = Box::new(|client| !disconnected.contains(&client));
-        let state = ClusterState { can_complete: Ok(()), inconclusive_reason: None, is_connected };
+        let state = ClusterState {
+            can_complete: Ok(()),
+            inconclusive_reason: None,
+            is_connected,
+        };
         liveness.check_liveness(time_from_secs(end), &state)
     }
 
@@ -678,27 +914,40 @@ mod tests {
         }
     }
 
-    fn find_liveness_verdict(events: &[(u64, u64, Kind)], end: u64) -> Option<(Verdict, Option<SimTime>)> {
+    fn find_liveness_verdict(
+        events: &[(u64, u64, Kind)],
+        end: u64,
+    ) -> Option<(Verdict, Option<SimTime>)> {
         summarize(check_liveness_at(&create_liveness_check(events), end, &[]))
     }
 
     #[track_caller]
     fn expect_stall(verdict: LivenessVerdict) -> Stall {
-        let LivenessVerdict::Stalled(stall) = verdict else { panic!("{verdict:?}") };
+        let LivenessVerdict::Stalled(stall) = verdict else {
+            panic!("{verdict:?}")
+        };
         stall
     }
 
     #[test]
     fn late_responses_are_allowed_after_a_large_backlog() {
         let check = |operations: u64, is_open_loop: bool| {
-            let events: Vec<_> = (0..operations).map(|process| (1, process, Kind::Invoke)).collect();
-            let liveness = LivenessChecker { is_open_loop, ..create_liveness_check(&events) };
+            let events: Vec<_> = (0..operations)
+                .map(|process| (1, process, Kind::Invoke))
+                .collect();
+            let liveness = LivenessChecker {
+                is_open_loop,
+                ..create_liveness_check(&events)
+            };
             check_liveness_at(&liveness, 20, &[])
         };
 
         expect_stall(check(MAX_BACKLOG, true));
         expect_stall(check(MAX_BACKLOG + 1, false));
-        assert!(matches!(check(MAX_BACKLOG + 1, true), LivenessVerdict::Inconclusive(_)));
+        assert!(matches!(
+            check(MAX_BACKLOG + 1, true),
+            LivenessVerdict::Inconclusive(_)
+        ));
     }
 
     #[test]
@@ -708,24 +957,51 @@ mod tests {
         let invalid = |secs| Some((Verdict::Invalid, Some(time_from_secs(secs))));
         // The waiting time of a client counts only from the end of the last fault.
         assert_eq!(
-            find_liveness_verdict(&[(1, 0, Invoke), (9, 0, Ok), (9, 0, Invoke), (14, 0, Ok)], 20),
+            find_liveness_verdict(
+                &[(1, 0, Invoke), (9, 0, Ok), (9, 0, Invoke), (14, 0, Ok)],
+                20
+            ),
             valid
         );
-        assert_eq!(find_liveness_verdict(&[(1, 0, Invoke), (16, 0, Ok)], 20), invalid(15));
+        assert_eq!(
+            find_liveness_verdict(&[(1, 0, Invoke), (16, 0, Ok)], 20),
+            invalid(15)
+        );
         assert_eq!(find_liveness_verdict(&[(1, 0, Invoke)], 20), invalid(15));
         assert_eq!(find_liveness_verdict(&[(17, 1, Invoke)], 19), valid);
-        assert_eq!(find_liveness_verdict(&[(17, 1, Invoke)], 22), None, "the wait may yet exceed the bound");
+        assert_eq!(
+            find_liveness_verdict(&[(17, 1, Invoke)], 22),
+            None,
+            "the wait may yet exceed the bound"
+        );
         assert_eq!(find_liveness_verdict(&[(17, 1, Invoke)], 23), invalid(22));
         // An operation that timed out has no response. A failed operation has a response.
-        let gives_up = [(11, 0, Invoke), (13, 0, Info), (13, 2, Invoke), (15, 2, Info), (15, 4, Invoke)];
+        let gives_up = [
+            (11, 0, Invoke),
+            (13, 0, Info),
+            (13, 2, Invoke),
+            (15, 2, Info),
+            (15, 4, Invoke),
+        ];
         assert_eq!(find_liveness_verdict(&gives_up, 17), invalid(16));
-        assert_eq!(find_liveness_verdict(&[(11, 0, Invoke), (13, 0, Fail), (14, 0, Invoke)], 16), valid);
+        assert_eq!(
+            find_liveness_verdict(&[(11, 0, Invoke), (13, 0, Fail), (14, 0, Invoke)], 16),
+            valid
+        );
         // Each response restarts the time limit for the other pending operations.
-        let several = [(11, 0, Invoke), (12, 2, Invoke), (13, 4, Invoke), (15, 2, Ok)];
+        let several = [
+            (11, 0, Invoke),
+            (12, 2, Invoke),
+            (13, 4, Invoke),
+            (15, 2, Ok),
+        ];
         assert_eq!(find_liveness_verdict(&several, 17), valid);
         assert_eq!(find_liveness_verdict(&several, 21), invalid(20));
         assert_eq!(
-            find_liveness_verdict(&[&several[..], &[(19, 0, Info), (19, 4, Fail)]].concat(), 40),
+            find_liveness_verdict(
+                &[&several[..], &[(19, 0, Info), (19, 4, Fail)]].concat(),
+                40
+            ),
             valid
         );
         assert_eq!(
@@ -739,32 +1015,58 @@ mod tests {
     #[test]
     fn think_time_does_not_count_as_waiting() {
         use Kind::{Info, Invoke, Ok};
-        let thinks = [(10, 0, Invoke), (12, 0, Info), (19, 2, Invoke), (20, 2, Info)];
-        let why = "client 0 got no response, but an operation was pending for only 3s of the necessary 5s";
+        let thinks = [
+            (10, 0, Invoke),
+            (12, 0, Info),
+            (19, 2, Invoke),
+            (20, 2, Info),
+        ];
+        let why = "client 0 got no response, but an operation was pending for only 3s of the \
+             necessary 5s";
         let verdict = check_liveness_at(&create_liveness_check(&thinks), 20, &[]);
         assert_eq!(verdict, LivenessVerdict::Undecided(why.to_owned()));
         let answered = [&thinks[..], &[(27, 4, Invoke), (29, 4, Ok)]].concat();
-        assert_eq!(find_liveness_verdict(&answered, 29), Some((Verdict::Valid, None)));
+        assert_eq!(
+            find_liveness_verdict(&answered, 29),
+            Some((Verdict::Valid, None))
+        );
         let given_up = [&thinks[..], &[(27, 4, Invoke), (30, 4, Info)]].concat();
-        assert_eq!(find_liveness_verdict(&given_up, 40), Some((Verdict::Invalid, Some(time_from_secs(29)))));
+        assert_eq!(
+            find_liveness_verdict(&given_up, 40),
+            Some((Verdict::Invalid, Some(time_from_secs(29))))
+        );
     }
 
     #[test]
     fn stall_is_detected_although_clients_pause() {
         use Kind::{Info, Invoke};
-        let turns = [(11, 0, Invoke), (14, 0, Info), (20, 1, Invoke), (23, 1, Info)];
+        let turns = [
+            (11, 0, Invoke),
+            (14, 0, Info),
+            (20, 1, Invoke),
+            (23, 1, Info),
+        ];
         let liveness = create_liveness_check(&turns);
 
         let stall = expect_stall(check_liveness_at(&liveness, 30, &[]));
         assert_eq!(stall.scope, LivenessScope::All(ReadWriteFilter::Anything));
         assert_eq!([stall.since, stall.limit], [11, 22].map(time_from_secs));
-        assert_eq!(summarize(check_liveness_at(&liveness, 30, &[1])), None, "client 1 is disconnected");
+        assert_eq!(
+            summarize(check_liveness_at(&liveness, 30, &[1])),
+            None,
+            "client 1 is disconnected"
+        );
     }
 
     #[test]
     fn failed_attempt_after_recovery_violates_liveness() {
         use Kind::{Info, Invoke};
-        let tries = [(10, 0, Invoke), (11, 0, Info), (30, 2, Invoke), (33, 2, Info)];
+        let tries = [
+            (10, 0, Invoke),
+            (11, 0, Info),
+            (30, 2, Invoke),
+            (33, 2, Info),
+        ];
         let judge = |attempt| {
             let mut liveness = create_liveness_check(&[]);
             let all_operations = &mut liveness.groups[ReadWriteFilter::Anything as usize];
@@ -797,35 +1099,52 @@ mod tests {
             check_liveness_at(&liveness, 30, disconnected)
         };
 
-        // The bound for the next successful write starts at 11 s, when client 0 gets its first response.
+        // The bound for the next successful write starts at 11 s, when client 0 gets its first
+        // response.
         let stall = expect_stall(judge(|_| Some(Kind::Info), &[1]));
         assert_eq!(stall.scope, LivenessScope::All(ReadWriteFilter::Writes));
         assert_eq!([stall.since, stall.limit], [11, 16].map(time_from_secs));
         assert_eq!(stall.answered, None);
 
-        let stall = expect_stall(judge(|secs| Some(if secs == 20 { Kind::Ok } else { Kind::Info }), &[1]));
+        let stall = expect_stall(judge(
+            |secs| Some(if secs == 20 { Kind::Ok } else { Kind::Info }),
+            &[1],
+        ));
         assert_eq!(stall.limit, time_from_secs(16));
         assert_eq!(stall.answered, Some(time_from_secs(21)));
 
         // Client 0 can reach only some of the nodes.
         assert_eq!(judge(|_| Some(Kind::Info), &[0, 1]), LivenessVerdict::Live);
         // Client 0 writes rarely, but its writes complete.
-        assert_eq!(judge(|secs| (secs % 9 == 0).then_some(Kind::Ok), &[1]), LivenessVerdict::Live);
+        assert_eq!(
+            judge(|secs| (secs % 9 == 0).then_some(Kind::Ok), &[1]),
+            LivenessVerdict::Live
+        );
     }
 
     #[test]
     fn disconnected_client_does_not_violate_liveness() {
         let liveness = create_liveness_check(&[(11, 1, Kind::Invoke)]);
 
-        assert_eq!(expect_stall(check_liveness_at(&liveness, 30, &[0])).scope, LivenessScope::Client(1));
-        assert_eq!(check_liveness_at(&liveness, 30, &[1]), LivenessVerdict::Live);
+        assert_eq!(
+            expect_stall(check_liveness_at(&liveness, 30, &[0])).scope,
+            LivenessScope::Client(1)
+        );
+        assert_eq!(
+            check_liveness_at(&liveness, 30, &[1]),
+            LivenessVerdict::Live
+        );
     }
 
     #[test]
     fn skipped_liveness_check_has_a_reason() {
         let explain = |liveness: &LivenessChecker, end, can_complete: Result<(), String>| {
             let is_connected = Box::new(|_| true);
-            let state = ClusterState { can_complete, inconclusive_reason: None, is_connected };
+            let state = ClusterState {
+                can_complete,
+                inconclusive_reason: None,
+                is_connected,
+            };
             match liveness.check_liveness(time_from_secs(end), &state) {
                 LivenessVerdict::Undecided(why) => why,
                 other => panic!("{other:?}"),
@@ -833,12 +1152,18 @@ mod tests {
         };
 
         let waits = create_liveness_check(&[(11, 3, Kind::Invoke)]);
-        assert_eq!(explain(&waits, 30, Err("all nodes have crashed".to_owned())), "all nodes have crashed");
+        assert_eq!(
+            explain(&waits, 30, Err("all nodes have crashed".to_owned())),
+            "all nodes have crashed"
+        );
         let why = "the run ends 4s after the last fault, and the liveness bound is 5s";
         assert_eq!(explain(&waits, 14, Ok(())), why);
         assert!(explain(&waits, 9, Ok(())).contains("faults may last until 10.000000000s"));
 
-        let endless = LivenessChecker { from: Err("faults never end".to_owned()), ..waits };
+        let endless = LivenessChecker {
+            from: Err("faults never end".to_owned()),
+            ..waits
+        };
         assert_eq!(explain(&endless, 30, Ok(())), "faults never end");
     }
 }

@@ -1,10 +1,10 @@
 //! Counts the acknowledged writes that a run has lost.
 //!
-//! A protocol names the [`Lineage`]s of the data that survives the run. The history says which writes were
-//! acknowledged, so a protocol cannot hide a loss by reporting fewer acknowledgements.
+//! A protocol names the [`Lineage`]s of the data that survives the run. The history says which
+//! writes were acknowledged, so a protocol cannot hide a loss by reporting fewer acknowledgements.
 //!
-//! **Limits.** A write is identified by its integer key and value. For other histories, and for protocols that
-//! report no lineage, the account contains only the losses that the history proves.
+//! **Limits.** A write is identified by its integer key and value. For other histories, and for
+//! protocols that report no lineage, the account contains only the losses that the history proves.
 
 use super::panics::catch_panic;
 use crate::base::HashTable;
@@ -40,7 +40,8 @@ impl LossAccount {
         let exact = find_survivors.and_then(|find_survivors| {
             let accesses = Accesses::of(operations)?;
             // After a violation, a node may be unable to restart from its disk.
-            let survivors = catch_panic(|| world.inspect_final_state(&accesses.list_keys(), find_survivors));
+            let survivors =
+                catch_panic(|| world.inspect_final_state(&accesses.list_keys(), find_survivors));
             Some(accesses.count_losses(&survivors.ok()?))
         });
         exact.or_else(|| LossAccount::of_history(operations, model))
@@ -76,7 +77,11 @@ impl Accesses {
     /// Returns `None` if a lineage cannot identify each acknowledged write.
     fn of(operations: &[HistoryOperation]) -> Option<Self> {
         let positions = HashTable::with_capacity(operations.len() / 2);
-        let mut accesses = Accesses { writes: Vec::new(), positions, reads: Vec::new() };
+        let mut accesses = Accesses {
+            writes: Vec::new(),
+            positions,
+            reads: Vec::new(),
+        };
 
         for operation in operations {
             let is_ok = operation.outcome == Completion::Ok;
@@ -84,7 +89,9 @@ impl Accesses {
             let has_lost_vote =
                 operation.f == Function::Propose && is_ok && operation.output != operation.input;
             if operation.f.is_read() || has_lost_vote {
-                accesses.reads.extend(identify_write(operation, &operation.output));
+                accesses
+                    .reads
+                    .extend(identify_write(operation, &operation.output));
                 continue;
             }
 
@@ -134,15 +141,20 @@ impl Accesses {
         LossAccount {
             acknowledged: acknowledged.clone().count() as u64,
             lost: acknowledged.filter(|write| !write.survives).count() as u64,
-            dirty_reads: read_writes.filter(|position| !self.writes[**position].survives).count() as u64,
+            dirty_reads: read_writes
+                .filter(|position| !self.writes[**position].survives)
+                .count() as u64,
             is_exact: true,
         }
     }
 
-    /// If a write was executed twice, the second execution has rolled back the writes of its key in between.
+    /// If a write was executed twice, the second execution has rolled back the writes of its key in
+    /// between.
     fn mark_survivors(&mut self, lineage: &Lineage) {
-        let latest_first: Vec<usize> =
-            lineage.writes().filter_map(|id| self.positions.get(&id).copied()).collect();
+        let latest_first: Vec<usize> = lineage
+            .writes()
+            .filter_map(|id| self.positions.get(&id).copied())
+            .collect();
         for &position in &latest_first {
             self.writes[position].unvisited_executions += 1;
         }
@@ -152,7 +164,11 @@ impl Accesses {
         for position in latest_first {
             let write = &mut self.writes[position];
             write.unvisited_executions -= 1;
-            if !repeated.is_empty() && repeated.get(&write.key).is_some_and(|other| *other != position) {
+            if !repeated.is_empty()
+                && repeated
+                    .get(&write.key)
+                    .is_some_and(|other| *other != position)
+            {
                 continue;
             }
 
@@ -180,7 +196,9 @@ fn identify_write(operation: &HistoryOperation, value: &Value) -> Option<WriteId
         Some(Value::Int(key)) => u32::try_from(key).ok()?,
         Some(_) => return None,
     };
-    let Value::Int(value) = *value else { return None };
+    let Value::Int(value) = *value else {
+        return None;
+    };
     Some((key, value))
 }
 
@@ -195,8 +213,9 @@ mod tests {
         for (process, (f, value, outcome)) in operations.iter().enumerate() {
             let input = if *f == "read" { "null" } else { value };
             for (kind, value) in [("invoke", input), (outcome, value)] {
-                text +=
-                    &format!(r#"{{"process":{process},"type":"{kind}","f":"{f}","key":3,"value":{value}}}"#);
+                text += &format!(
+                    r#"{{"process":{process},"type":"{kind}","f":"{f}","key":3,"value":{value}}}"#
+                );
                 text.push('\n');
             }
         }
@@ -212,25 +231,40 @@ mod tests {
 
     #[test]
     fn overwritten_write_is_lost_only_outside_the_lineage() {
-        let history =
-            [("write", "1", "ok"), ("cas", "[1,2]", "ok"), ("read", "2", "ok"), ("write", "3", "ok")];
+        let history = [
+            ("write", "1", "ok"),
+            ("cas", "[1,2]", "ok"),
+            ("read", "2", "ok"),
+            ("write", "3", "ok"),
+        ];
         assert_eq!(count(&history, &[1, 2, 3]), Some([3, 0, 0]));
         assert_eq!(count(&history, &[1, 3]), Some([3, 1, 1]));
-        assert_eq!(count(&history, &[1, 2, 1, 3]), Some([3, 1, 1]), "the write of 1 was executed twice");
+        assert_eq!(
+            count(&history, &[1, 2, 1, 3]),
+            Some([3, 1, 1]),
+            "the write of 1 was executed twice"
+        );
         assert_eq!(count(&history, &[]), Some([3, 3, 1]));
     }
 
     #[test]
     fn unacknowledged_write_is_never_lost_but_can_be_read_dirtily() {
-        let history =
-            [("write", "1", "info"), ("read", "1", "ok"), ("read", "9", "ok"), ("read", "null", "ok")];
+        let history = [
+            ("write", "1", "info"),
+            ("read", "1", "ok"),
+            ("read", "9", "ok"),
+            ("read", "null", "ok"),
+        ];
         assert_eq!(count(&history, &[]), Some([0, 0, 1]));
         assert_eq!(count(&history, &[1]), Some([0, 0, 0]));
     }
 
     #[test]
     fn ambiguous_writes_have_no_exact_count() {
-        assert_eq!(count(&[("write", "1", "ok"), ("write", "1", "ok")], &[1]), None);
+        assert_eq!(
+            count(&[("write", "1", "ok"), ("write", "1", "ok")], &[1]),
+            None
+        );
         assert_eq!(count(&[("write", "\"a\"", "ok")], &[]), None);
     }
 }

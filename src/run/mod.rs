@@ -2,7 +2,8 @@
 //!
 //! * [`Simulation`] runs a scenario with any [`Protocol`], and checks the run.
 //! * [`Watcher`] receives the trace of a run, and can stop the run.
-//! * [`unfold`] replaces swarm testing in a scenario with the random faults and settings of one seed.
+//! * [`unfold`] replaces swarm testing in a scenario with the random faults and settings of one
+//!   seed.
 
 mod accounts;
 mod cause;
@@ -36,8 +37,8 @@ pub(crate) use invariants::require_checks;
 pub use losses::LossAccount;
 pub use outages::{OutageAccount, OutagePeriod, OutageSummary};
 pub use outcome::{
-    CHECKS, CheckResult, LIMITS, LINEARIZABILITY, LIVENESS, MeasurementResult, Measures, NOT_JUDGED, Outcome,
-    PANIC, ReadStaleness, WriteLosses,
+    CHECKS, CheckResult, LIMITS, LINEARIZABILITY, LIVENESS, MeasurementResult, Measures,
+    NOT_JUDGED, Outcome, PANIC, ReadStaleness, WriteLosses,
 };
 pub(crate) use panics::catch_panic;
 pub use protocol::{Protocol, ProtocolRunner};

@@ -52,8 +52,17 @@ impl<'w, M> RunObserver<'w, M> {
         model: &SelectedModel,
         watcher: &'w mut dyn Watcher,
     ) -> Self {
-        let last_fork = scenario.forks_of_seed(seed).last().map_or(SimTime::ZERO, |fork| fork.at);
-        let period = (last_fork, scenario.liveness.healing.map_or(SimTime::MAX, |healing| healing.at));
+        let last_fork = scenario
+            .forks_of_seed(seed)
+            .last()
+            .map_or(SimTime::ZERO, |fork| fork.at);
+        let period = (
+            last_fork,
+            scenario
+                .liveness
+                .healing
+                .map_or(SimTime::MAX, |healing| healing.at),
+        );
         let needs_details = watcher.needs_details();
         if needs_details {
             watcher.on_detail(0, SimTime::ZERO, RunDetail::Setup { scenario, model });
@@ -72,9 +81,13 @@ impl<'w, M> RunObserver<'w, M> {
             event: 0,
             liveness,
             backlog: None,
-            online: scenario.stops_at_violation.then(|| Box::new(model.create_online_check(MAX_STATES))),
+            online: scenario
+                .stops_at_violation
+                .then(|| Box::new(model.create_online_check(MAX_STATES))),
             impossible: None,
-            states: scenario.records_states.then(|| Box::new(StateRecorder::new(scenario.nodes, period))),
+            states: scenario
+                .records_states
+                .then(|| Box::new(StateRecorder::new(scenario.nodes, period))),
         }
     }
 
@@ -98,10 +111,12 @@ impl<'w, M> RunObserver<'w, M> {
     #[inline(never)]
     fn forward_happening<P: Process>(&mut self, at: SimTime, happening: &Happening<P>) {
         if self.forwards_lines {
-            self.watcher.on_line(TraceLine::new(self.event, at, happening, self.role_starts));
+            self.watcher
+                .on_line(TraceLine::new(self.event, at, happening, self.role_starts));
         }
         if let Some(details) = &mut self.details {
-            let report = &mut |detail: RunDetail<'_>| self.watcher.on_detail(self.event, at, detail);
+            let report =
+                &mut |detail: RunDetail<'_>| self.watcher.on_detail(self.event, at, detail);
             details.report_happening(happening, self.role_starts, report);
         }
     }
@@ -110,13 +125,23 @@ impl<'w, M> RunObserver<'w, M> {
     fn forward_operation(&mut self, event: &history::Event) {
         let time = event.time.unwrap_or_default();
         if self.details.is_some() {
-            self.watcher.on_detail(self.event, time, RunDetail::HistoryEvent);
+            self.watcher
+                .on_detail(self.event, time, RunDetail::HistoryEvent);
         }
         if self.forwards_lines {
-            let key = event.key.as_ref().map_or(String::new(), |key| format!(" key {key}"));
+            let key = event
+                .key
+                .as_ref()
+                .map_or(String::new(), |key| format!(" key {key}"));
             let text = format!("{} {}{key} {}", event.kind.name(), event.f, event.value);
             let place = format!("process {}", event.process);
-            self.watcher.on_line(TraceLine { event: self.event, time, kind: "operation", place, text });
+            self.watcher.on_line(TraceLine {
+                event: self.event,
+                time,
+                kind: "operation",
+                place,
+                text,
+            });
         }
     }
 
@@ -126,14 +151,19 @@ impl<'w, M> RunObserver<'w, M> {
             states.record_pending_moments(world, self.event);
         }
         if let Some(details) = &mut self.details {
-            details
-                .report_changes(world, &mut |detail| self.watcher.on_detail(self.event, world.now(), detail));
+            details.report_changes(world, &mut |detail| {
+                self.watcher.on_detail(self.event, world.now(), detail)
+            });
         }
     }
 
     #[cold]
-    fn check_and_forward_observation<O: fmt::Debug>(&mut self, at: SimTime, node: NodeId, observation: &O)
-    where
+    fn check_and_forward_observation<O: fmt::Debug>(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        observation: &O,
+    ) where
         M: Monitor<O>,
     {
         match self.watcher.identify_next_observation(self.event, at) {
@@ -147,19 +177,36 @@ impl<'w, M> RunObserver<'w, M> {
             let summary = &|| self.monitor.summarize(observation);
             let is_violated = |name: &&str| self.monitor.violation(name).is_some();
             let violated = match self.monitor.is_violated() {
-                true => self.monitor.names().iter().copied().filter(is_violated).collect(),
+                true => self
+                    .monitor
+                    .names()
+                    .iter()
+                    .copied()
+                    .filter(is_violated)
+                    .collect(),
                 false => Vec::new(),
             };
             self.watcher.on_detail(
                 self.event,
                 at,
-                RunDetail::Observed { node, text, summary, violated: &violated },
+                RunDetail::Observed {
+                    node,
+                    text,
+                    summary,
+                    violated: &violated,
+                },
             );
         }
         if self.forwards_lines {
             let text = format_event(node, observation, self.role_starts);
             let place = node.to_string();
-            self.watcher.on_line(TraceLine { event: self.event, time: at, kind: "observe", place, text });
+            self.watcher.on_line(TraceLine {
+                event: self.event,
+                time: at,
+                kind: "observe",
+                place,
+                text,
+            });
         }
     }
 }
@@ -173,7 +220,8 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         true
     }
 
-    /// Only a trace needs the most frequent events, so the engine makes no call for them in other runs.
+    /// Only a trace needs the most frequent events, so the engine makes no call for them in other
+    /// runs.
     #[inline]
     fn on_happening(&mut self, at: SimTime, happening: &Happening<P>) {
         use Happening::{ClientTimer, Durable, Message, Request, Response, Timer};
@@ -193,12 +241,23 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
 
     fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {
         describe_message(message, self.role_starts, &mut |message| {
-            self.watcher.on_detail(self.event, at, RunDetail::Sent { message, arrival });
+            self.watcher
+                .on_detail(self.event, at, RunDetail::Sent { message, arrival });
         });
     }
 
-    fn on_message_fault(&mut self, at: SimTime, link: LinkId, kind: &'static str, effect: MessageEffect) {
-        self.watcher.on_detail(self.event, at, RunDetail::MessageFault { link, kind, effect });
+    fn on_message_fault(
+        &mut self,
+        at: SimTime,
+        link: LinkId,
+        kind: &'static str,
+        effect: MessageEffect,
+    ) {
+        self.watcher.on_detail(
+            self.event,
+            at,
+            RunDetail::MessageFault { link, kind, effect },
+        );
     }
 
     fn on_observation(&mut self, at: SimTime, node: NodeId, observation: &P::Observation) {
@@ -216,7 +275,10 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
         self.liveness.observe(&event);
         if let Some(online) = &mut self.online {
             // If the history is malformed, the check after the run reports the error.
-            self.impossible = self.impossible.take().or(online.push(&event).unwrap_or(None));
+            self.impossible = self
+                .impossible
+                .take()
+                .or(online.push(&event).unwrap_or(None));
         }
         self.recorder.push(event);
     }

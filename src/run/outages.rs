@@ -1,19 +1,21 @@
 //! Measures the time during which the operations of a shard fail, time out or stall.
 //!
-//! The account uses only the history. It treats reads and writes separately, and each shard by itself. It also
-//! treats the whole cluster as one shard, because clients may rarely ask for any single one of many shards.
+//! The account uses only the history. It treats reads and writes separately, and each shard by
+//! itself. It also treats the whole cluster as one shard, because clients may rarely ask for any
+//! single one of many shards.
 //!
 //! ```text
 //! operations  [ok]  [timeout----]   [timeout----] [stalled--ok] [ok]        [ok]
 //! outage            |-----------------------------------------|
 //! ```
 //!
-//! 1. An operation *waits* from its invocation until it ends, or until a later operation gets an answer. Only
-//!    the waits of unanswered and of stalled operations count.
+//! 1. An operation *waits* from its invocation until it ends, or until a later operation gets an
+//!    answer. Only the waits of unanswered and of stalled operations count.
 //! 2. Each answer ends an outage.
-//! 3. Between two answers, the waits form one outage, together with the pauses between the waits. A long pause
-//!    is time in which no client asked, and ends the outage. A pause is long if it exceeds both one second and
-//!    the time that clients waited between the two answers, and some other operation got an answer in it.
+//! 3. Between two answers, the waits form one outage, together with the pauses between the waits. A
+//!    long pause is time in which no client asked, and ends the outage. A pause is long if it
+//!    exceeds both one second and the time that clients waited between the two answers, and some
+//!    other operation got an answer in it.
 //! 4. An outage shorter than [`OutageAccount::min_duration`] does not count.
 
 use std::collections::BTreeSet;
@@ -24,11 +26,13 @@ use crate::history::{Completion, Function, History, HistoryOperation, Value};
 /// The outages of a run, as its clients saw them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OutageAccount {
-    /// What the protocol calls a part of its data, such as `shard`. `None` if the data has no parts.
+    /// What the protocol calls a part of its data, such as `shard`. `None` if the data has no
+    /// parts.
     pub part_name: Option<&'static str>,
     /// A shorter wait is usual latency.
     pub min_duration: SimDuration,
-    /// The time of the first answer or of the first fault. Before it, clients wait for the cluster to start.
+    /// The time of the first answer or of the first fault. Before it, clients wait for the cluster
+    /// to start.
     pub since: SimTime,
     /// `None` if clients requested no reads.
     pub reads: Option<OutageSummary>,
@@ -45,8 +49,8 @@ pub struct OutageSummary {
     pub longest: Option<OutagePeriod>,
     /// True if any outage lasted to the end of the run.
     pub is_ongoing: bool,
-    /// Number of keys in the parts that clients asked for during outages, or in all parts if there was no
-    /// outage. The other parts may or may not have been available.
+    /// Number of keys in the parts that clients asked for during outages, or in all parts if there
+    /// was no outage. The other parts may or may not have been available.
     pub keys: u64,
     /// Number of these keys that belong to a part with an outage.
     pub affected_keys: u64,
@@ -58,7 +62,8 @@ pub struct OutagePeriod {
     pub part: Option<u32>,
     pub start: SimTime,
     pub duration: SimDuration,
-    /// True if clients stopped asking before they got an answer, so that the real outage may have been longer.
+    /// True if clients stopped asking before they got an answer, so that the real outage may have
+    /// been longer.
     pub is_lower_bound: bool,
     /// True if the outage lasted to the end of the run. `duration` is then a lower bound.
     pub is_ongoing: bool,
@@ -142,7 +147,8 @@ impl OutageMeter<'_> {
             let (own, others): (Vec<Attempt>, Vec<Attempt>) =
                 attempts.iter().partition(|one| one.is_read == of_reads);
             let all_keys = seen_keys.len() as u64;
-            (!own.is_empty()).then(|| self.summarize([own, others], &cluster, &keys_of_part, all_keys))
+            (!own.is_empty())
+                .then(|| self.summarize([own, others], &cluster, &keys_of_part, all_keys))
         };
         let (writes, write_outages) = summarize(false).unzip();
         let (reads, read_outages) = summarize(true).unzip();
@@ -154,7 +160,14 @@ impl OutageMeter<'_> {
             reads,
             writes,
         };
-        Some((account, [write_outages, read_outages].into_iter().flatten().flatten().collect()))
+        Some((
+            account,
+            [write_outages, read_outages]
+                .into_iter()
+                .flatten()
+                .flatten()
+                .collect(),
+        ))
     }
 
     fn describe_attempt(
@@ -164,8 +177,10 @@ impl OutageMeter<'_> {
         part: u32,
     ) -> Option<Attempt> {
         // A compare-and-set or an attempt to take a lock can fail although the cluster works.
-        let cannot_fail =
-            matches!(operation.f, Function::Read | Function::Write | Function::Get | Function::Put);
+        let cannot_fail = matches!(
+            operation.f,
+            Function::Read | Function::Write | Function::Get | Function::Put
+        );
         let result = match operation.outcome {
             _ if operation.returned.is_none() => AttemptResult::Pending,
             Completion::Info => AttemptResult::Unanswered,
@@ -174,13 +189,23 @@ impl OutageMeter<'_> {
         };
 
         let invoked = history.events[operation.invoked].time?;
-        let ended = operation.returned.map_or(Some(self.run_end), |event| history.events[event].time)?;
-        Some(Attempt { part, is_read: operation.f.is_read(), invoked, ended, result })
+        let ended = operation
+            .returned
+            .map_or(Some(self.run_end), |event| history.events[event].time)?;
+        Some(Attempt {
+            part,
+            is_read: operation.f.is_read(),
+            invoked,
+            ended,
+            result,
+        })
     }
 
     fn view_cluster(&self, attempts: &[Attempt]) -> ClusterView {
         let answers = list_answers(attempts);
-        let since = answers.first().map_or(SimTime::ZERO, |at| self.first_fault.unwrap_or(*at).min(*at));
+        let since = answers
+            .first()
+            .map_or(SimTime::ZERO, |at| self.first_fault.unwrap_or(*at).min(*at));
         let delayed = attempts.iter().filter(|attempt| self.is_delayed(attempt));
         ClusterView {
             since,
@@ -200,7 +225,8 @@ impl OutageMeter<'_> {
         let of_cluster = self.find_outages([&attempts, &others], cluster, None);
         let mut of_parts = Vec::new();
         if self.part_name.is_some() && !cluster.delays.is_empty() {
-            // The sort is stable, so the attempts of each part stay in the order of their invocations.
+            // The sort is stable, so the attempts of each part stay in the order of their
+            // invocations.
             attempts.sort_by_key(|attempt| attempt.part);
             others.sort_by_key(|attempt| attempt.part);
             for own in attempts.chunk_by(|one, other| one.part == other.part) {
@@ -214,23 +240,39 @@ impl OutageMeter<'_> {
         // Of equally long outages, the first one that names a part is reported.
         let all = || of_parts.iter().chain(&of_cluster);
         let Some(longest) = all().rev().max_by_key(|outage| outage.duration).copied() else {
-            return (OutageSummary { keys: all_keys, ..OutageSummary::default() }, Vec::new());
+            return (
+                OutageSummary {
+                    keys: all_keys,
+                    ..OutageSummary::default()
+                },
+                Vec::new(),
+            );
         };
 
         let during_outages = merge_periods(all().map(OutagePeriod::as_period).collect());
-        let mut affected: BTreeSet<u32> = of_parts.iter().filter_map(|outage| outage.part).collect();
+        let mut affected: BTreeSet<u32> =
+            of_parts.iter().filter_map(|outage| outage.part).collect();
         if affected.is_empty() {
             let waiting = attempts.iter().filter(|attempt| self.is_delayed(attempt));
             let waiting = waiting.filter(|one| overlaps(&during_outages, (one.invoked, one.ended)));
             affected.extend(waiting.map(|attempt| attempt.part));
         }
-        let asked = attempts.iter().filter(|one| overlaps(&during_outages, (one.invoked, one.invoked)));
-        let asked: BTreeSet<u32> =
-            asked.map(|attempt| attempt.part).chain(affected.iter().copied()).collect();
+        let asked = attempts
+            .iter()
+            .filter(|one| overlaps(&during_outages, (one.invoked, one.invoked)));
+        let asked: BTreeSet<u32> = asked
+            .map(|attempt| attempt.part)
+            .chain(affected.iter().copied())
+            .collect();
 
-        let count_keys = |parts: &BTreeSet<u32>| parts.iter().filter_map(|part| keys_of_part.get(part)).sum();
+        let count_keys =
+            |parts: &BTreeSet<u32>| parts.iter().filter_map(|part| keys_of_part.get(part)).sum();
         let is_ongoing = all().any(|outage| outage.is_ongoing);
-        let counted = if of_parts.is_empty() { of_cluster } else { of_parts };
+        let counted = if of_parts.is_empty() {
+            of_cluster
+        } else {
+            of_parts
+        };
         let summary = OutageSummary {
             count: counted.len() as u64,
             longest: Some(longest),
@@ -265,17 +307,20 @@ impl OutageMeter<'_> {
         for streak in pieces.chunk_by(|one, other| one.0 == other.0) {
             let next_answer = answers.get(streak[0].0);
             let streak: Vec<Period> = streak.iter().map(|(_, wait)| *wait).collect();
-            let waited = streak.iter().fold(SimDuration::ZERO, |sum, (start, end)| sum + end.since(*start));
+            let waited = streak.iter().fold(SimDuration::ZERO, |sum, (start, end)| {
+                sum + end.since(*start)
+            });
             let is_short_pause = |(_, from): &Period, (to, _): &Period| {
-                to.since(*from) <= waited.max(MIN_LONG_PAUSE) || !has_answer(&cluster.answers, (*from, *to))
+                to.since(*from) <= waited.max(MIN_LONG_PAUSE)
+                    || !has_answer(&cluster.answers, (*from, *to))
             };
 
             for waits in streak.chunk_by(is_short_pause) {
                 let (start, _) = waits[0];
                 let (_, end) = waits[waits.len() - 1];
                 let horizon = end + estimate_usual_pause(waits);
-                let is_ongoing =
-                    next_answer.is_none() && self.reaches_end_of_run((start, end), horizon, others, cluster);
+                let is_ongoing = next_answer.is_none()
+                    && self.reaches_end_of_run((start, end), horizon, others, cluster);
                 outages.push(OutagePeriod {
                     part,
                     start,
@@ -289,8 +334,8 @@ impl OutageMeter<'_> {
         outages
     }
 
-    /// No answer has followed the outage, but clients may not have asked its shard again. They would usually have
-    /// done so by the time `horizon`.
+    /// No answer has followed the outage, but clients may not have asked its shard again. They
+    /// would usually have done so by the time `horizon`.
     fn reaches_end_of_run(
         &self,
         (start, end): Period,
@@ -307,12 +352,14 @@ impl OutageMeter<'_> {
 
         // If reads and writes failed together, they also recover together.
         let other_answers = list_answers(others);
-        let has_recovered =
-            !has_answer(&other_answers, (start, end)) && has_answer(&other_answers, (end, SimTime::MAX));
+        let has_recovered = !has_answer(&other_answers, (start, end))
+            && has_answer(&other_answers, (end, SimTime::MAX));
 
-        // Of many rarely asked shards, some are never asked again. So delays must go on somewhere in the cluster.
+        // Of many rarely asked shards, some are never asked again. So delays must go on somewhere
+        // in the cluster.
         let first = cluster.delays.partition_point(|delay| delay.1 < start);
-        let during_outage = &cluster.delays[first..cluster.delays.partition_point(|delay| delay.0 <= end)];
+        let during_outage =
+            &cluster.delays[first..cluster.delays.partition_point(|delay| delay.0 <= end)];
         let last_delay = cluster.delays.last().map_or(end, |delay| delay.1);
         !has_recovered && self.run_end <= last_delay + estimate_usual_pause(during_outage)
     }
@@ -345,21 +392,28 @@ impl OutagePeriod {
     }
 }
 
-/// After a pause that is much longer than those within the outage, the shard may have recovered unseen.
+/// After a pause that is much longer than those within the outage, the shard may have recovered
+/// unseen.
 fn estimate_usual_pause(waits: &[Period]) -> SimDuration {
     let pauses = waits.windows(2).map(|pair| pair[1].0.since(pair[0].1));
     MIN_LONG_PAUSE.max(pauses.max().unwrap_or_default() * 2)
 }
 
 fn list_answers(attempts: &[Attempt]) -> Vec<SimTime> {
-    let mut answers: Vec<SimTime> = attempts.iter().filter_map(Attempt::find_time_of_answer).collect();
+    let mut answers: Vec<SimTime> = attempts
+        .iter()
+        .filter_map(Attempt::find_time_of_answer)
+        .collect();
     answers.sort_unstable();
     answers
 }
 
-/// Returns true if one of the sorted `answers` came after the start of the period, and no later than its end.
+/// Returns true if one of the sorted `answers` came after the start of the period, and no later
+/// than its end.
 fn has_answer(answers: &[SimTime], (start, end): Period) -> bool {
-    answers.get(answers.partition_point(|answer| *answer <= start)).is_some_and(|answer| *answer <= end)
+    answers
+        .get(answers.partition_point(|answer| *answer <= start))
+        .is_some_and(|answer| *answer <= end)
 }
 
 /// Returns sorted, disjoint periods that cover the same time.
@@ -387,7 +441,9 @@ fn split_at_answers(waits: &[Period], answers: &[SimTime]) -> Vec<(usize, Period
     for &(mut start, end) in waits {
         while start < end {
             let earlier_answers = answers.partition_point(|answer| *answer <= start);
-            let cut = answers.get(earlier_answers).map_or(end, |answer| end.min(*answer));
+            let cut = answers
+                .get(earlier_answers)
+                .map_or(end, |answer| end.min(*answer));
             pieces.push((earlier_answers, (start, cut)));
             start = cut;
         }
@@ -404,7 +460,8 @@ mod tests {
         SimTime::ZERO + SimDuration::from_ms(ms)
     }
 
-    /// Each write has a key, which is also its shard, a start and an end in milliseconds, and an outcome.
+    /// Each write has a key, which is also its shard, a start and an end in milliseconds, and an
+    /// outcome.
     fn measure(writes: &[(u32, u64, u64, Kind)], end: u64) -> OutageSummary {
         let mut events = Vec::new();
         for (process, &(key, start, end, outcome)) in (0..).zip(writes) {
@@ -426,23 +483,37 @@ mod tests {
 
         let meter = OutageMeter {
             part_name: Some("shard"),
-            parts: &operations.iter().map(|one| writes[one.process as usize].0).collect::<Vec<_>>(),
+            parts: &operations
+                .iter()
+                .map(|one| writes[one.process as usize].0)
+                .collect::<Vec<_>>(),
             first_tool_process: u64::MAX,
             min_duration: SimDuration::from_ms(100),
             first_fault: None,
             run_end: at(end),
             has_stopped_clients: true,
         };
-        meter.measure(&history, &operations).unwrap().0.writes.unwrap()
+        meter
+            .measure(&history, &operations)
+            .unwrap()
+            .0
+            .writes
+            .unwrap()
     }
 
     fn longest_ms(summary: OutageSummary) -> Option<u64> {
-        summary.longest.map(|outage| outage.duration.as_ns() / 1_000_000)
+        summary
+            .longest
+            .map(|outage| outage.duration.as_ns() / 1_000_000)
     }
 
     #[test]
     fn time_without_requests_is_no_outage() {
-        let one_crash = [(0, 0, 5, Kind::Ok), (0, 1_000, 2_000, Kind::Info), (0, 55_000, 55_005, Kind::Ok)];
+        let one_crash = [
+            (0, 0, 5, Kind::Ok),
+            (0, 1_000, 2_000, Kind::Info),
+            (0, 55_000, 55_005, Kind::Ok),
+        ];
         assert_eq!(longest_ms(measure(&one_crash, 60_000)), Some(1_000));
 
         let two_crashes = [
@@ -452,7 +523,10 @@ mod tests {
             (0, 9_000, 10_000, Kind::Info),
         ];
         let summary = measure(&two_crashes, 60_000);
-        assert_eq!((longest_ms(summary), summary.count, summary.is_ongoing), (Some(1_000), 2, false));
+        assert_eq!(
+            (longest_ms(summary), summary.count, summary.is_ongoing),
+            (Some(1_000), 2, false)
+        );
     }
 
     #[test]
@@ -475,34 +549,61 @@ mod tests {
                 is_ongoing: true
             })
         );
-        assert_eq!((summary.count, summary.affected_keys, summary.keys), (1, 1, 10));
+        assert_eq!(
+            (summary.count, summary.affected_keys, summary.keys),
+            (1, 1, 10)
+        );
     }
 
     #[test]
     fn one_stuck_client_is_no_outage_while_others_get_answers() {
         let mut writes = vec![(0, 0, 5, Kind::Ok), (0, 1_000, 5_000, Kind::Info)];
-        writes.extend((1_010..5_000).step_by(500).map(|start| (0, start, start + 5, Kind::Ok)));
-        assert_eq!(measure(&writes, 6_000), OutageSummary { keys: 1, ..OutageSummary::default() });
+        writes.extend(
+            (1_010..5_000)
+                .step_by(500)
+                .map(|start| (0, start, start + 5, Kind::Ok)),
+        );
+        assert_eq!(
+            measure(&writes, 6_000),
+            OutageSummary {
+                keys: 1,
+                ..OutageSummary::default()
+            }
+        );
     }
 
     #[test]
     fn outage_ends_when_clients_stop_asking() {
         let writes = [(0, 0, 5, Kind::Ok), (0, 1_000, 20_000, Kind::Info)];
-        assert_eq!([20_500, 25_000].map(|end| measure(&writes, end).is_ongoing), [true, false]);
+        assert_eq!(
+            [20_500, 25_000].map(|end| measure(&writes, end).is_ongoing),
+            [true, false]
+        );
     }
 
     #[test]
     fn outage_is_a_lower_bound_unless_an_answer_ends_it() {
         for (next, is_lower_bound) in [(2_500, false), (30_000, true)] {
-            let writes = [(0, 0, 5, Kind::Ok), (0, 1_000, 2_000, Kind::Info), (0, next, next + 5, Kind::Ok)];
-            assert_eq!(measure(&writes, 40_000).longest.unwrap().is_lower_bound, is_lower_bound);
+            let writes = [
+                (0, 0, 5, Kind::Ok),
+                (0, 1_000, 2_000, Kind::Info),
+                (0, next, next + 5, Kind::Ok),
+            ];
+            assert_eq!(
+                measure(&writes, 40_000).longest.unwrap().is_lower_bound,
+                is_lower_bound
+            );
         }
     }
 
     #[test]
     fn quick_refusals_form_an_outage() {
         let mut writes = vec![(0, 0, 5, Kind::Ok), (0, 4_000, 4_005, Kind::Ok)];
-        writes.extend((1_000..=3_000).step_by(200).map(|start| (0, start, start + 1, Kind::Fail)));
+        writes.extend(
+            (1_000..=3_000)
+                .step_by(200)
+                .map(|start| (0, start, start + 1, Kind::Fail)),
+        );
         assert_eq!(longest_ms(measure(&writes, 6_000)), Some(2_001));
     }
 

@@ -2,10 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::{Cause, FaultOccurrence, LossAccount, NodeFault, OutageAccount, OutagePeriod, ReachedState};
+use super::{
+    Cause, FaultOccurrence, LossAccount, NodeFault, OutageAccount, OutagePeriod, ReachedState,
+};
 use crate::base::keys::CheckSpec;
 use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
-use crate::check::{CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict};
+use crate::check::{
+    CheckInput, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict,
+};
 use crate::engine::{Counters, InjectionLog};
 use crate::history::{History, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
@@ -17,7 +21,8 @@ pub struct Outcome {
     pub protocol: String,
     pub seed: Seed,
     pub forks: Vec<Fork>,
-    /// The verdict is `invalid` if any check found a violation, even if other checks were inconclusive.
+    /// The verdict is `invalid` if any check found a violation, even if other checks were
+    /// inconclusive.
     pub verdict: Verdict,
     pub checks: Vec<CheckResult>,
     /// The checks that were not possible in the run, for example because no quorum was available.
@@ -26,7 +31,8 @@ pub struct Outcome {
     pub causes: Vec<Cause>,
     pub digest: Digest,
     pub counters: Counters,
-    /// True if the messages between nodes declare no `Payload::size`, so that `bytes_sent` is not a real size.
+    /// True if the messages between nodes declare no `Payload::size`, so that `bytes_sent` is not a
+    /// real size.
     pub has_default_message_size: bool,
     /// Counts the terms, ballots or epochs that had a leader.
     pub leader_terms: u64,
@@ -35,7 +41,8 @@ pub struct Outcome {
     pub protocol_events: ProtocolEvents,
     /// The counters that only this protocol has.
     pub protocol_counters: Vec<(&'static str, u64)>,
-    /// The first election after a leader crash or, if no leader crashed, the first election of the run.
+    /// The first election after a leader crash or, if no leader crashed, the first election of the
+    /// run.
     pub election: Option<Election>,
     /// The simulated time at the end of the run. A violation or a limit can end a run early.
     pub ended: SimTime,
@@ -71,13 +78,17 @@ impl Outcome {
     }
 
     pub fn violation(&self) -> Option<&CheckResult> {
-        self.checks.iter().find(|check| check.verdict == Verdict::Invalid)
+        self.checks
+            .iter()
+            .find(|check| check.verdict == Verdict::Invalid)
     }
 
     /// Returns the cause of [`Self::violation`].
     pub fn cause(&self) -> Option<&Cause> {
         let violation = self.violation()?;
-        self.causes.iter().find(|cause| cause.check == violation.name)
+        self.causes
+            .iter()
+            .find(|cause| cause.check == violation.name)
     }
 }
 
@@ -90,9 +101,13 @@ pub struct CheckResult {
 }
 
 impl CheckResult {
-    /// Returns false for the entries of [`Outcome::not_judged`]. Their verdict is `valid`, and `detail` is the reason.
+    /// Returns false for the entries of [`Outcome::not_judged`]. Their verdict is `valid`, and
+    /// `detail` is the reason.
     pub fn was_check_possible(&self) -> bool {
-        !self.detail.as_ref().is_some_and(|detail| detail.starts_with(NOT_JUDGED))
+        !self
+            .detail
+            .as_ref()
+            .is_some_and(|detail| detail.starts_with(NOT_JUDGED))
     }
 }
 
@@ -105,9 +120,18 @@ pub const CHECKS: &[CheckSpec] = &[
         name: LIVENESS,
         doc: "After faults end, every client gets a response in time (`liveness.within`), and both reads and writes complete.",
     },
-    CheckSpec { name: LIMITS, doc: "The run was not ended by a limit." },
-    CheckSpec { name: EVIDENCE, doc: "At least one operation succeeded." },
-    CheckSpec { name: PANIC, doc: "No assertion in the protocol's code failed." },
+    CheckSpec {
+        name: LIMITS,
+        doc: "The run was not ended by a limit.",
+    },
+    CheckSpec {
+        name: EVIDENCE,
+        doc: "At least one operation succeeded.",
+    },
+    CheckSpec {
+        name: PANIC,
+        doc: "No assertion in the protocol's code failed.",
+    },
 ];
 
 pub const LINEARIZABILITY: &str = "linearizability";
@@ -155,7 +179,8 @@ pub struct ReadStaleness {
     /// A successful compare-and-set counts as a read.
     pub reads: u64,
     pub stale: u64,
-    /// The longest time between the overwrite of a value and the start of a read that returns this value.
+    /// The longest time between the overwrite of a value and the start of a read that returns this
+    /// value.
     pub time_behind: Option<SimDuration>,
     /// The largest number of newer writes that a single read missed.
     pub versions_behind: u64,
@@ -164,11 +189,17 @@ pub struct ReadStaleness {
 }
 
 impl Measures {
-    pub fn new(scenario: &Scenario, history: &History, case: &CheckInput, model: &SelectedModel) -> Self {
+    pub fn new(
+        scenario: &Scenario,
+        history: &History,
+        case: &CheckInput,
+        model: &SelectedModel,
+    ) -> Self {
         Measures::with_losses(scenario, history, case, model, None)
     }
 
-    /// Takes the lost writes and the dirty reads from `losses`, because the last reads can hide or feign a loss.
+    /// Takes the lost writes and the dirty reads from `losses`, because the last reads can hide or
+    /// feign a loss.
     pub fn with_losses(
         scenario: &Scenario,
         history: &History,
@@ -176,7 +207,9 @@ impl Measures {
         model: &SelectedModel,
         losses: Option<LossAccount>,
     ) -> Self {
-        let (all, spec) = (case.operations(), || model.specification.as_ref().map_err(String::clone));
+        let (all, spec) = (case.operations(), || {
+            model.specification.as_ref().map_err(String::clone)
+        });
         let is_requested = |measure| scenario.measures.contains(&measure);
         Measures {
             durability: is_requested(Measure::Durability).then(|| {
@@ -191,7 +224,10 @@ impl Measures {
             }),
             outage: is_requested(Measure::Outage).then(|| {
                 let found = Outage::of(history, scenario.end_of_workload());
-                let summarize = |outage| MeasurementResult { found: Some(outage), note: None };
+                let summarize = |outage| MeasurementResult {
+                    found: Some(outage),
+                    note: None,
+                };
                 found.map_or_else(MeasurementResult::without_value, summarize)
             }),
         }
@@ -200,8 +236,10 @@ impl Measures {
     pub fn not_measured(scenario: &Scenario, why: &str) -> Self {
         let is_requested = |measure| scenario.measures.contains(&measure);
         Measures {
-            durability: is_requested(Measure::Durability).then(|| MeasurementResult::without_value(why)),
-            staleness: is_requested(Measure::Staleness).then(|| MeasurementResult::without_value(why)),
+            durability: is_requested(Measure::Durability)
+                .then(|| MeasurementResult::without_value(why)),
+            staleness: is_requested(Measure::Staleness)
+                .then(|| MeasurementResult::without_value(why)),
             outage: is_requested(Measure::Outage).then(|| MeasurementResult::without_value(why)),
         }
     }
@@ -209,17 +247,26 @@ impl Measures {
 
 impl<T> MeasurementResult<T> {
     fn without_value(why: impl Into<String>) -> Self {
-        MeasurementResult { found: None, note: Some(why.into()) }
+        MeasurementResult {
+            found: None,
+            note: Some(why.into()),
+        }
     }
 }
 
 fn add_note_about_unexplained_reads(note: Option<String>, unexplained: u64) -> Option<String> {
     let more = format!("{unexplained} more reads returned values that were never written");
-    let notes: Vec<String> = note.into_iter().chain((unexplained > 0).then_some(more)).collect();
+    let notes: Vec<String> = note
+        .into_iter()
+        .chain((unexplained > 0).then_some(more))
+        .collect();
     (!notes.is_empty()).then(|| notes.join("; "))
 }
 
-fn summarize_write_losses(found: Durability, account: Option<LossAccount>) -> MeasurementResult<WriteLosses> {
+fn summarize_write_losses(
+    found: Durability,
+    account: Option<LossAccount>,
+) -> MeasurementResult<WriteLosses> {
     let count = |list: &[usize]| list.len() as u64;
     let losses = WriteLosses {
         acknowledged: found.acknowledged,
@@ -238,7 +285,10 @@ fn summarize_write_losses(found: Durability, account: Option<LossAccount>) -> Me
         None => found.note,
     };
     let note = add_note_about_unexplained_reads(note, found.unexpected.len() as u64);
-    MeasurementResult { found: (is_exact || found.reads > 0).then_some(losses), note }
+    MeasurementResult {
+        found: (is_exact || found.reads > 0).then_some(losses),
+        note,
+    }
 }
 
 fn summarize_read_staleness(found: Staleness) -> MeasurementResult<ReadStaleness> {
@@ -246,12 +296,22 @@ fn summarize_read_staleness(found: Staleness) -> MeasurementResult<ReadStaleness
         reads: found.reads,
         stale: found.stale,
         time_behind: found.time_behind.map(|times| times.max),
-        versions_behind: found.versions_behind.last().map_or(0, |&(versions, _)| versions),
+        versions_behind: found
+            .versions_behind
+            .last()
+            .map_or(0, |&(versions, _)| versions),
         delta: found.delta,
     };
-    let note = if found.reads == 0 { Some("no read has a known result".to_owned()) } else { found.note };
+    let note = if found.reads == 0 {
+        Some("no read has a known result".to_owned())
+    } else {
+        found.note
+    };
     let note = add_note_about_unexplained_reads(note, found.impossible);
-    MeasurementResult { found: (found.reads > 0).then_some(lags), note }
+    MeasurementResult {
+        found: (found.reads > 0).then_some(lags),
+        note,
+    }
 }
 
 #[cfg(test)]
@@ -262,22 +322,38 @@ mod tests {
 
     fn measure_anomalies(
         operations: &[(&str, &str, &str)],
-    ) -> (MeasurementResult<WriteLosses>, MeasurementResult<ReadStaleness>) {
+    ) -> (
+        MeasurementResult<WriteLosses>,
+        MeasurementResult<ReadStaleness>,
+    ) {
         let event = |process: usize, kind: &str, f: &str, value: &str, time: usize| {
-            let value = if value.is_empty() { String::new() } else { format!(",\"value\":{value}") };
-            format!(r#"{{"process":{process},"type":"{kind}","f":"{f}","key":0{value},"time":{time}}}"#)
+            let value = if value.is_empty() {
+                String::new()
+            } else {
+                format!(",\"value\":{value}")
+            };
+            format!(
+                r#"{{"process":{process},"type":"{kind}","f":"{f}","key":0{value},"time":{time}}}"#
+            )
         };
         let mut lines = Vec::new();
         for (i, (f, value, end)) in operations.iter().enumerate() {
-            lines.push(event(i, "invoke", f, if *f == "read" { "" } else { value }, 10 * i));
+            lines.push(event(
+                i,
+                "invoke",
+                f,
+                if *f == "read" { "" } else { value },
+                10 * i,
+            ));
             lines.push(event(i, end, f, value, 10 * i + 5));
         }
         let history = read_jsonl(lines.join("\n").as_bytes()).unwrap();
         let all = history.operations().unwrap();
         let model = Specification::new(ModelName::CasRegister, Value::Nil);
         (
-            Durability::of(&all, &model)
-                .map_or_else(MeasurementResult::without_value, |found| summarize_write_losses(found, None)),
+            Durability::of(&all, &model).map_or_else(MeasurementResult::without_value, |found| {
+                summarize_write_losses(found, None)
+            }),
             Staleness::of(&history, &all, &model)
                 .map_or_else(MeasurementResult::without_value, summarize_read_staleness),
         )
@@ -304,14 +380,26 @@ mod tests {
             failed_seen: 1,
         };
         assert_eq!(losses.found, Some(expected));
-        assert_eq!(losses.note.unwrap(), "a stale last read looks like a lost write");
+        assert_eq!(
+            losses.note.unwrap(),
+            "a stale last read looks like a lost write"
+        );
         // The value 2 replaced the value 1 at 15 ns. The read of the value 1 began at 60 ns.
         let time_behind = Some(SimDuration::from_ns(45));
         assert_eq!(
             lags.found,
-            Some(ReadStaleness { reads: 2, stale: 1, time_behind, versions_behind: 2, delta: None })
+            Some(ReadStaleness {
+                reads: 2,
+                stale: 1,
+                time_behind,
+                versions_behind: 2,
+                delta: None
+            })
         );
-        assert_eq!(lags.note.unwrap(), "1 more reads returned values that were never written");
+        assert_eq!(
+            lags.note.unwrap(),
+            "1 more reads returned values that were never written"
+        );
     }
 
     #[test]
@@ -323,7 +411,10 @@ mod tests {
             ("read", "1", "ok"),
             ("read", "2", "ok"),
         ]);
-        assert_eq!(losses.found.map(|found| (found.lost, found.resurrected)), Some((0, 1)));
+        assert_eq!(
+            losses.found.map(|found| (found.lost, found.resurrected)),
+            Some((0, 1))
+        );
         let found = lags.found.unwrap();
         assert_eq!((found.stale, found.versions_behind), (1, 1));
         assert!(found.delta > Some(SimDuration::ZERO));
@@ -332,14 +423,32 @@ mod tests {
     #[test]
     fn missing_measures_have_an_explanation() {
         let (losses, lags) = measure_anomalies(&[("write", "1", "ok"), ("write", "2", "ok")]);
-        assert_eq!(losses, MeasurementResult::without_value("no later read covers the writes"));
-        assert_eq!(lags, MeasurementResult::without_value("no read has a known result"));
-        let (losses, lags) =
-            measure_anomalies(&[("write", "1", "ok"), ("write", "1", "ok"), ("read", "1", "ok")]);
-        assert!(losses.found.is_none() && losses.note.unwrap().contains("wrote it: the weaker levels need"));
-        assert!(lags.found.is_none() && lags.note.unwrap().contains("the value 1 of key 0 is read"));
+        assert_eq!(
+            losses,
+            MeasurementResult::without_value("no later read covers the writes")
+        );
+        assert_eq!(
+            lags,
+            MeasurementResult::without_value("no read has a known result")
+        );
+        let (losses, lags) = measure_anomalies(&[
+            ("write", "1", "ok"),
+            ("write", "1", "ok"),
+            ("read", "1", "ok"),
+        ]);
+        assert!(
+            losses.found.is_none()
+                && losses
+                    .note
+                    .unwrap()
+                    .contains("wrote it: the weaker levels need")
+        );
+        assert!(
+            lags.found.is_none() && lags.note.unwrap().contains("the value 1 of key 0 is read")
+        );
         let (losses, _) = measure_anomalies(&[("write", "1", "ok"), ("read", "7", "ok")]);
-        let note = "no later read covers the writes; 1 more reads returned values that were never written";
+        let note =
+            "no later read covers the writes; 1 more reads returned values that were never written";
         assert_eq!(losses, MeasurementResult::without_value(note));
     }
 }

@@ -1,4 +1,5 @@
-//! Catches panics in the code of protocols, clients and models. A stack overflow still ends the process.
+//! Catches panics in the code of protocols, clients and models. A stack overflow still ends the
+//! process.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
@@ -20,9 +21,14 @@ pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, CaughtPanic> 
     result.map_err(|_| LAST_PANIC.take().unwrap_or_default())
 }
 
-/// Catches a panic only within [`catch_panic`]. If a program runs a single simulation, a panic ends the program.
+/// Catches a panic only within [`catch_panic`]. If a program runs a single simulation, a panic ends
+/// the program.
 pub(super) fn catch_panic_in_sweep<T>(run: impl FnOnce() -> T) -> Result<T, CaughtPanic> {
-    if IS_CATCHING.get() { catch_panic(run) } else { Ok(run()) }
+    if IS_CATCHING.get() {
+        catch_panic(run)
+    } else {
+        Ok(run())
+    }
 }
 
 fn install_panic_hook() {
@@ -41,5 +47,8 @@ fn describe_panic(info: &PanicHookInfo<'_>) -> CaughtPanic {
     let text = payload.downcast_ref::<&str>().copied();
     let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
     let message = text.unwrap_or("a panic without a message").to_owned();
-    CaughtPanic { message, location: info.location().map(ToString::to_string) }
+    CaughtPanic {
+        message,
+        location: info.location().map(ToString::to_string),
+    }
 }

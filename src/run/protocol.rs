@@ -2,7 +2,9 @@
 
 use super::{CHECKS, Outcome, Watcher};
 use crate::base::Seed;
-use crate::base::keys::{AdminCommand, BugSwitch, CheckSpec, Key, KeyProblem, Section, Settings, Variation};
+use crate::base::keys::{
+    AdminCommand, BugSwitch, CheckSpec, Key, KeyProblem, Section, Settings, Variation,
+};
 use crate::check::ConsistencyPromise;
 use crate::faults::ToleratedFaults;
 use crate::scenario::{LINEARIZABLE, ProtocolSpec, Scenario, ValidationContext};
@@ -45,7 +47,11 @@ impl Protocol {
         let spec = ProtocolSpec {
             name,
             doc,
-            section: Section { name, doc: "Settings of the protocol.", keys: &[] },
+            section: Section {
+                name,
+                doc: "Settings of the protocol.",
+                keys: &[],
+            },
             varies: &[],
             bugs: &[],
             survives: TOLERATED,
@@ -65,71 +71,136 @@ impl Protocol {
         Protocol { spec, run }
     }
 
-    /// Adds keys to the protocol's table in scenarios. To combine several lists of keys, join them with
-    /// [`concat_slices!`](crate::concat_slices).
+    /// Adds keys to the protocol's table in scenarios. To combine several lists of keys, join them
+    /// with [`concat_slices!`](crate::concat_slices).
     #[must_use]
     pub const fn with_keys(self, keys: &'static [Key]) -> Self {
         let has_no_keys = self.spec.section.keys.is_empty();
-        assert!(has_no_keys, "call `with_keys` once, and join lists with `concat_slices!`");
-        let section = Section { keys, ..self.spec.section };
-        Protocol { spec: ProtocolSpec { section, ..self.spec }, ..self }
+        assert!(
+            has_no_keys,
+            "call `with_keys` once, and join lists with `concat_slices!`"
+        );
+        let section = Section {
+            keys,
+            ..self.spec.section
+        };
+        Protocol {
+            spec: ProtocolSpec {
+                section,
+                ..self.spec
+            },
+            ..self
+        }
     }
 
     /// Adds settings that swarm testing varies.
     #[must_use]
     pub const fn with_variations(self, variations: &'static [Variation]) -> Self {
-        Protocol { spec: ProtocolSpec { varies: variations, ..self.spec }, ..self }
+        Protocol {
+            spec: ProtocolSpec {
+                varies: variations,
+                ..self.spec
+            },
+            ..self
+        }
     }
 
-    /// Adds bugs that a scenario can switch on. The name of a bug begins with the protocol name and a slash.
+    /// Adds bugs that a scenario can switch on. The name of a bug begins with the protocol name and
+    /// a slash.
     #[must_use]
     pub const fn with_bugs(self, bugs: &'static [BugSwitch]) -> Self {
-        Protocol { spec: ProtocolSpec { bugs, ..self.spec }, ..self }
+        Protocol {
+            spec: ProtocolSpec { bugs, ..self.spec },
+            ..self
+        }
     }
 
-    /// Lists the faults that the protocol tolerates. A scenario with a fault that the protocol does not
-    /// tolerate needs the table `[expect]`.
+    /// Lists the faults that the protocol tolerates. A scenario with a fault that the protocol does
+    /// not tolerate needs the table `[expect]`.
     #[must_use]
     pub const fn with_tolerated_faults(self, faults: &'static [&'static str]) -> Self {
-        Protocol { spec: ProtocolSpec { survives: faults, ..self.spec }, ..self }
+        Protocol {
+            spec: ProtocolSpec {
+                survives: faults,
+                ..self.spec
+            },
+            ..self
+        }
     }
 
-    /// Sets the function that finds conflicts between settings. With [`ValidationContext::declare_effects`], the
-    /// function also declares when keys and planted bugs have no effect.
+    /// Sets the function that finds conflicts between settings. With
+    /// [`ValidationContext::declare_effects`], the function also declares when keys and planted
+    /// bugs have no effect.
     #[must_use]
     pub const fn with_validation(
         self,
         validate: fn(&Settings, &ValidationContext<'_>) -> Vec<KeyProblem>,
     ) -> Self {
-        Protocol { spec: ProtocolSpec { validate, ..self.spec }, ..self }
+        Protocol {
+            spec: ProtocolSpec {
+                validate,
+                ..self.spec
+            },
+            ..self
+        }
     }
 
     /// Adds admin commands for faults of the kind `admin`.
     #[must_use]
     pub const fn with_admin_commands(self, commands: &'static [AdminCommand]) -> Self {
-        Protocol { spec: ProtocolSpec { admin_commands: commands, ..self.spec }, ..self }
+        Protocol {
+            spec: ProtocolSpec {
+                admin_commands: commands,
+                ..self.spec
+            },
+            ..self
+        }
     }
 
     /// Sets the function that returns the guaranteed consistency levels for the given settings.
     #[must_use]
-    pub const fn with_consistency(self, levels: fn(&Settings) -> &'static [ConsistencyPromise]) -> Self {
-        Protocol { spec: ProtocolSpec { promises: levels, ..self.spec }, ..self }
+    pub const fn with_consistency(
+        self,
+        levels: fn(&Settings) -> &'static [ConsistencyPromise],
+    ) -> Self {
+        Protocol {
+            spec: ProtocolSpec {
+                promises: levels,
+                ..self.spec
+            },
+            ..self
+        }
     }
 
-    /// Sets all checks. [`concat_slices!`](crate::concat_slices) adds your invariants to [`CHECKS`].
+    /// Sets all checks. [`concat_slices!`](crate::concat_slices) adds your invariants to
+    /// [`CHECKS`].
     #[must_use]
     pub const fn with_checks(self, checks: &'static [CheckSpec]) -> Self {
-        Protocol { spec: ProtocolSpec { checks, ..self.spec }, ..self }
+        Protocol {
+            spec: ProtocolSpec {
+                checks,
+                ..self.spec
+            },
+            ..self
+        }
     }
 
-    /// Lists the kinds of message that [`Payload::kind`](crate::process::Payload::kind) can return. A fault
-    /// can be limited to one kind of message. Swarm testing often delays messages whose kind is in `delayed`.
+    /// Lists the kinds of message that [`Payload::kind`](crate::process::Payload::kind) can return.
+    /// A fault can be limited to one kind of message. Swarm testing often delays messages whose
+    /// kind is in `delayed`.
     #[must_use]
     pub const fn with_message_kinds(
         self,
         kinds: &'static [&'static str],
         delayed: &'static [&'static str],
     ) -> Self {
-        Protocol { spec: ProtocolSpec { message_kinds: kinds, stragglers: delayed, ..self.spec }, ..self }
+        Protocol {
+            spec: ProtocolSpec {
+                message_kinds: kinds,
+                stragglers: delayed,
+                ..self.spec
+            },
+            ..self
+        }
     }
 }

@@ -1,7 +1,10 @@
-//! Judges at the end of a run whether the cluster has recovered: the checks `convergence-after-heal` and `liveness`.
+//! Judges at the end of a run whether the cluster has recovered: the checks
+//! `convergence-after-heal` and `liveness`.
 
 use super::cause::Cause;
-use super::liveness::{ClusterState, LivenessChecker, LivenessVerdict, explain_short_client_timeout};
+use super::liveness::{
+    ClusterState, LivenessChecker, LivenessVerdict, explain_short_client_timeout,
+};
 use super::outcome::{CheckResult, LIVENESS, NOT_JUDGED};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::check::Verdict;
@@ -43,9 +46,16 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
         let state = self.inspect();
         let verdict = liveness.check_liveness(end, &state);
         // After `liveness.after`, no fault is left whose end could bring back a quorum.
-        let stays_unavailable = state.can_complete.is_err() && self.scenario.liveness.healing.is_some();
-        results.needs_extra_time = matches!(verdict, LivenessVerdict::Undecided(_)) && !stays_unavailable;
-        self.report_liveness(verdict, liveness, &liveness.describe_last_write(end), &mut results);
+        let stays_unavailable =
+            state.can_complete.is_err() && self.scenario.liveness.healing.is_some();
+        results.needs_extra_time =
+            matches!(verdict, LivenessVerdict::Undecided(_)) && !stays_unavailable;
+        self.report_liveness(
+            verdict,
+            liveness,
+            &liveness.describe_last_write(end),
+            &mut results,
+        );
         results
     }
 
@@ -68,31 +78,43 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
             }
             LivenessVerdict::Undecided(why) | LivenessVerdict::Inconclusive(why) => {
                 let detail = Some(format!("{NOT_JUDGED}{why}; {last_write}"));
-                results.not_judged.push(CheckResult { detail, ..create_passed_check(LIVENESS) });
+                results.not_judged.push(CheckResult {
+                    detail,
+                    ..create_passed_check(LIVENESS)
+                });
             }
         }
     }
 
     pub(super) fn inspect(&self) -> ClusterState<'_> {
         let can_complete = self.world.check_availability_of_quorums(self.quorum);
-        let is_connected = |client| self.world.can_client_reach_quorums(ClientId(client as u32), self.quorum);
+        let is_connected = |client| {
+            self.world
+                .can_client_reach_quorums(ClientId(client as u32), self.quorum)
+        };
 
         ClusterState {
             can_complete: can_complete.and_then(|()| self.check_nodes_that_clients_ask()),
-            inconclusive_reason: explain_short_client_timeout(self.scenario).or(self.explain_overload()),
+            inconclusive_reason: explain_short_client_timeout(self.scenario)
+                .or(self.explain_overload()),
             is_connected: Box::new(is_connected),
         }
     }
 
     /// Every node must have applied the entries that are older than `since`.
     fn check_convergence(&self, since: SimTime, results: &mut RecoveryResults) {
-        let is_available = self.world.check_availability_of_quorums(self.quorum).is_ok();
+        let is_available = self
+            .world
+            .check_availability_of_quorums(self.quorum)
+            .is_ok();
         if !is_available || self.explain_overload().is_some() {
             return;
         }
 
         let connected = self.world.find_nodes_connected_to_leader();
-        let Some(result) = self.monitor.convergence(since, &connected) else { return };
+        let Some(result) = self.monitor.convergence(since, &connected) else {
+            return;
+        };
         let (kind, detail) = match result {
             _ if connected.is_empty() => (
                 "no-leader",
@@ -103,8 +125,15 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
         };
 
         let name = CONVERGENCE.name;
-        results.judged.push(CheckResult { name, verdict: Verdict::Invalid, detail: Some(detail), at: None });
-        results.causes.push(Cause::new(name, kind).with_nodes(connected));
+        results.judged.push(CheckResult {
+            name,
+            verdict: Verdict::Invalid,
+            detail: Some(detail),
+            at: None,
+        });
+        results
+            .causes
+            .push(Cause::new(name, kind).with_nodes(connected));
     }
 
     /// A client with a short timeout gives up before it asks a second node.
@@ -114,8 +143,11 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
             return Ok(());
         }
 
-        let reason = "clients send each operation to one node only, because `retry` is not below `timeout`";
-        self.world.check_availability_of_all_nodes().map_err(|why| format!("{reason}, and need {why}"))
+        let reason =
+            "clients send each operation to one node only, because `retry` is not below `timeout`";
+        self.world
+            .check_availability_of_all_nodes()
+            .map_err(|why| format!("{reason}, and need {why}"))
     }
 
     fn explain_overload(&self) -> Option<String> {
@@ -125,11 +157,18 @@ impl<P: Process, C, M: Monitor<P::Observation>> Cluster<'_, P, C, M> {
         // Clients send a request again after a long wait, and these retries increase the backlog.
         let is_overload = backlog > clients.retry.min(clients.timeout);
         is_overload.then(|| {
-            format!("the cluster is overloaded: {node} needed {backlog} to handle its waiting requests")
+            format!(
+                "the cluster is overloaded: {node} needed {backlog} to handle its waiting requests"
+            )
         })
     }
 }
 
 pub(super) fn create_passed_check(name: &'static str) -> CheckResult {
-    CheckResult { name, verdict: Verdict::Valid, detail: None, at: None }
+    CheckResult {
+        name,
+        verdict: Verdict::Valid,
+        detail: None,
+        at: None,
+    }
 }

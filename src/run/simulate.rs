@@ -75,23 +75,61 @@ impl<P: Process, C, M> Simulation<P, C, M> {
     /// Adds clients.
     #[must_use]
     pub fn with_clients<D: Client<P>>(self, clients: Vec<D>) -> Simulation<P, D, M> {
-        let Simulation { cluster, monitor, model, quorum, recovery_time, .. } = self;
-        Simulation { cluster, clients, monitor, model, quorum, recovery_time }
+        let Simulation {
+            cluster,
+            monitor,
+            model,
+            quorum,
+            recovery_time,
+            ..
+        } = self;
+        Simulation {
+            cluster,
+            clients,
+            monitor,
+            model,
+            quorum,
+            recovery_time,
+        }
     }
 
-    /// Checks invariants. `monitor` receives the state changes that nodes report, such as a new role.
+    /// Checks invariants. `monitor` receives the state changes that nodes report, such as a new
+    /// role.
     #[must_use]
     pub fn with_monitor<N: Monitor<P::Observation>>(self, monitor: N) -> Simulation<P, C, N> {
-        let Simulation { cluster, clients, model, quorum, recovery_time, .. } = self;
-        Simulation { cluster, clients, monitor, model, quorum, recovery_time }
+        let Simulation {
+            cluster,
+            clients,
+            model,
+            quorum,
+            recovery_time,
+            ..
+        } = self;
+        Simulation {
+            cluster,
+            clients,
+            monitor,
+            model,
+            quorum,
+            recovery_time,
+        }
     }
 
-    /// Supports `[[node_settings]]` in `scenario`. `read` creates the configuration of a node from its settings.
+    /// Supports `[[node_settings]]` in `scenario`. `read` creates the configuration of a node from
+    /// its settings.
     #[must_use]
-    pub fn with_node_settings(mut self, scenario: &Scenario, read: impl Fn(&Settings) -> P::Config) -> Self {
+    pub fn with_node_settings(
+        mut self,
+        scenario: &Scenario,
+        read: impl Fn(&Settings) -> P::Config,
+    ) -> Self {
         let create = |own: &NodeSettings| {
             let config = read(&own.merge_with(&scenario.protocol_settings));
-            NodeConfig { nodes: own.nodes.clone(), since: own.since, config }
+            NodeConfig {
+                nodes: own.nodes.clone(),
+                since: own.since,
+                config,
+            }
         };
         self.cluster.node_configs = scenario.node_settings.iter().map(create).collect();
         self
@@ -100,13 +138,19 @@ impl<P: Process, C, M> Simulation<P, C, M> {
     /// Sets your own model, which defines the legal results of operations.
     #[must_use]
     pub fn with_model(self, model: impl Model) -> Self {
-        Simulation { model: SelectedModel::new(model), ..self }
+        Simulation {
+            model: SelectedModel::new(model),
+            ..self
+        }
     }
 
     /// Selects a built-in model. The default model is a register with compare-and-set for each key.
     #[must_use]
     pub fn with_model_name(self, model: ModelName) -> Self {
-        Simulation { model: model.into(), ..self }
+        Simulation {
+            model: model.into(),
+            ..self
+        }
     }
 
     /// Sets the function that parses admin commands.
@@ -116,14 +160,18 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         self
     }
 
-    /// Sets the number of available nodes that an operation requires, by default a majority of the nodes.
+    /// Sets the number of available nodes that an operation requires, by default a majority of the
+    /// nodes.
     #[must_use]
     pub fn with_quorum(self, nodes: usize) -> Self {
-        Simulation { quorum: Some(nodes), ..self }
+        Simulation {
+            quorum: Some(nodes),
+            ..self
+        }
     }
 
-    /// Limits the number of disks that random faults can damage. By default, random faults can damage the
-    /// disks of a minority of the nodes.
+    /// Limits the number of disks that random faults can damage. By default, random faults can
+    /// damage the disks of a minority of the nodes.
     #[must_use]
     pub fn with_max_damaged_disks(mut self, disks: u32) -> Self {
         self.cluster.max_damaged_disks = Some(disks);
@@ -133,28 +181,38 @@ impl<P: Process, C, M> Simulation<P, C, M> {
     /// Sets how long the cluster may take to recover after the last fault, by default 10 s.
     #[must_use]
     pub fn with_recovery_time(self, recovery_time: SimDuration) -> Self {
-        Simulation { recovery_time, ..self }
+        Simulation {
+            recovery_time,
+            ..self
+        }
     }
 
-    /// Counts lost writes exactly. At the end of the run, `find` returns the [`Lineage`]s of the data from which
-    /// the cluster would continue. Each acknowledged write that none of them contains is lost. Without this
-    /// function, a run reports only the losses that its history proves.
+    /// Counts lost writes exactly. At the end of the run, `find` returns the [`Lineage`]s of the
+    /// data from which the cluster would continue. Each acknowledged write that none of them
+    /// contains is lost. Without this function, a run reports only the losses that its history
+    /// proves.
     #[must_use]
-    pub fn with_surviving_writes(mut self, find: impl Fn(&FinalState<P>) -> Vec<Lineage> + 'static) -> Self {
+    pub fn with_surviving_writes(
+        mut self,
+        find: impl Fn(&FinalState<P>) -> Vec<Lineage> + 'static,
+    ) -> Self {
         self.cluster.data.find_survivors = Some(Box::new(find));
         self
     }
 
-    /// Measures outages for each shard. `name` is the protocol's word for a shard, such as `partition`. At the end
-    /// of the run, `find` returns the shard of a key.
+    /// Measures outages for each shard. `name` is the protocol's word for a shard, such as
+    /// `partition`. At the end of the run, `find` returns the shard of a key.
     #[must_use]
     pub fn with_shards(mut self, name: &'static str, find: impl Fn(u32) -> u32 + 'static) -> Self {
-        self.cluster.data.sharding = Some(Sharding { part_name: name, find_part: Box::new(find) });
+        self.cluster.data.sharding = Some(Sharding {
+            part_name: name,
+            find_part: Box::new(find),
+        });
         self
     }
 
-    /// Declares that the processes of the history from the number `first` on belong to tools, such as a restore.
-    /// Their operations neither begin nor end an outage.
+    /// Declares that the processes of the history from the number `first` on belong to tools, such
+    /// as a restore. Their operations neither begin nor end an outage.
     #[must_use]
     pub fn with_tool_processes(mut self, first: u64) -> Self {
         self.cluster.data.first_tool_process = first;
@@ -172,7 +230,14 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         C: Client<P>,
         M: Monitor<P::Observation>,
     {
-        let Simulation { mut cluster, clients, monitor, model, quorum, recovery_time } = self;
+        let Simulation {
+            mut cluster,
+            clients,
+            monitor,
+            model,
+            quorum,
+            recovery_time,
+        } = self;
         let data = std::mem::take(&mut cluster.data);
         let quorum = quorum.unwrap_or(scenario.nodes as usize / 2 + 1);
         let allows_extra_time = cluster.allows_extra_time;
@@ -182,26 +247,60 @@ impl<P: Process, C, M> Simulation<P, C, M> {
 
         let executed =
             catch_panic_in_sweep(|| execute_run(scenario, seed, quorum, &mut world, &mut observer));
-        let (ending, panic) = executed.map_or_else(|text| (RunEnd::Violation, Some(text)), |end| (end, None));
-        let limit = if let RunEnd::Limit(why) = &ending { Some(why.clone()) } else { None };
+        let (ending, panic) =
+            executed.map_or_else(|text| (RunEnd::Violation, Some(text)), |end| (end, None));
+        let limit = if let RunEnd::Limit(why) = &ending {
+            Some(why.clone())
+        } else {
+            None
+        };
         let is_complete = !matches!(ending, RunEnd::Limit(_) | RunEnd::Violation);
         let reached_duration = ending == RunEnd::Duration;
         let is_at_end = reached_duration || ending == RunEnd::Stopped;
-        let ended = if is_at_end { SimTime::ZERO + scenario.duration } else { world.now() };
+        let ended = if is_at_end {
+            SimTime::ZERO + scenario.duration
+        } else {
+            world.now()
+        };
 
         let RunObserver {
-            monitor, recorder, faults, watcher, impossible, mut liveness, backlog, states, ..
+            monitor,
+            recorder,
+            faults,
+            watcher,
+            impossible,
+            mut liveness,
+            backlog,
+            states,
+            ..
         } = observer;
         let (operations, history) = (recorder.counts(), recorder.finish());
         let all = expect_valid_history(history.operations());
         let first_fault = faults.recorded.first().map(|fault| fault.at);
-        let run =
-            EndedRun { scenario, history: &history, operations: &all, model: &model, first_fault, ended };
-        let Accounts { losses, outages, outage_periods, shards } = data.take_accounts(&world, &run);
+        let run = EndedRun {
+            scenario,
+            history: &history,
+            operations: &all,
+            model: &model,
+            first_fault,
+            ended,
+        };
+        let Accounts {
+            losses,
+            outages,
+            outage_periods,
+            shards,
+        } = data.take_accounts(&world, &run);
         let case = expect_valid_history(model.case(&history, all));
 
         liveness.count_clock_steps_as_faults(world.find_end_of_clock_steps(), &history);
-        let cluster = Cluster { scenario, world: &world, monitor: &monitor, quorum, backlog };
+        let cluster = Cluster {
+            scenario,
+            world: &world,
+            monitor: &monitor,
+            quorum,
+            backlog,
+        };
         let (convergence, recovery) = check_final_state(&cluster, ending, &liveness, ended);
 
         let mut causes = recovery.causes;
@@ -220,13 +319,20 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         let measures = if is_complete {
             Measures::with_losses(scenario, &history, &case, &model, losses)
         } else {
-            let why = limit.clone().unwrap_or_else(|| format!("by a violation, at {ended}"));
+            let why = limit
+                .clone()
+                .unwrap_or_else(|| format!("by a violation, at {ended}"));
             Measures::not_measured(scenario, &format!("the run was cut short: {why}"))
         };
         let invariants = check_invariants(scenario, &monitor, panic, ended, &mut causes);
         let invariant_count = invariants.len();
         let mut checks = sort_checks(scenario, [invariants, history_checks, recovery.judged]);
-        let cut = |why| CheckResult { name: LIMITS, verdict: Verdict::Unknown, detail: Some(why), at: None };
+        let cut = |why| CheckResult {
+            name: LIMITS,
+            verdict: Verdict::Unknown,
+            detail: Some(why),
+            at: None,
+        };
         checks.extend(limit.map(cut));
 
         let mut outcome = Outcome {
@@ -248,9 +354,11 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             ..collect_figures(scenario, seed, &mut world, &monitor)
         };
 
-        // The extra time changes the world and the monitor, so `outcome` must have all figures by now.
+        // The extra time changes the world and the monitor, so `outcome` must have all figures by
+        // now.
         if allows_extra_time && reached_duration && recovery.needs_extra_time {
-            let extra_time = ExtraTime::new(scenario, &mut world, quorum, monitor, &liveness, &outcome);
+            let extra_time =
+                ExtraTime::new(scenario, &mut world, quorum, monitor, &liveness, &outcome);
             extra_time.judge_liveness(liveness.has_served_workload(), watcher, &mut outcome);
             sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
         }
@@ -260,9 +368,17 @@ impl<P: Process, C, M> Simulation<P, C, M> {
 }
 
 impl<P: Process> ClusterSetup<P> {
-    fn create_world<C: Client<P>>(self, scenario: &Scenario, seed: Seed, clients: Vec<C>) -> World<P, C> {
+    fn create_world<C: Client<P>>(
+        self,
+        scenario: &Scenario,
+        seed: Seed,
+        clients: Vec<C>,
+    ) -> World<P, C> {
         let has_node_configs = self.node_configs.len() == scenario.node_settings.len();
-        assert!(has_node_configs, "`[[node_settings]]` needs a call of `Simulation::with_node_settings`");
+        assert!(
+            has_node_configs,
+            "`[[node_settings]]` needs a call of `Simulation::with_node_settings`"
+        );
         let world_config = WorldConfig {
             seed,
             nodes: scenario.nodes,
@@ -274,7 +390,9 @@ impl<P: Process> ClusterSetup<P> {
             triggers: scenario.triggers.clone(),
             healing: scenario.liveness.healing,
             admin: self.admin,
-            damaged_most: self.max_damaged_disks.unwrap_or(scenario.nodes.saturating_sub(1) / 2),
+            damaged_most: self
+                .max_damaged_disks
+                .unwrap_or(scenario.nodes.saturating_sub(1) / 2),
         };
         let mut world = World::new(world_config, self.config, clients);
         world.node_configs = self.node_configs.into();
@@ -298,20 +416,37 @@ fn check_final_state<P: Process, C, M: Monitor<P::Observation>>(
     liveness: &LivenessChecker,
     ended: SimTime,
 ) -> (Convergence, RecoveryResults) {
-    let Cluster { scenario, world, quorum, .. } = *cluster;
+    let Cluster {
+        scenario,
+        world,
+        quorum,
+        ..
+    } = *cluster;
     let recovery = match ending {
         RunEnd::Limit(_) | RunEnd::Violation => {
-            return (Convergence::unknown("the run ended early"), RecoveryResults::default());
+            return (
+                Convergence::unknown("the run ended early"),
+                RecoveryResults::default(),
+            );
         }
-        RunEnd::Recovered(judged) => RecoveryResults { judged, ..RecoveryResults::default() },
+        RunEnd::Recovered(judged) => RecoveryResults {
+            judged,
+            ..RecoveryResults::default()
+        },
         RunEnd::Duration | RunEnd::Stopped | RunEnd::NotJudged => cluster.check_recovery(liveness),
     };
 
     if !scenario.promises.contains(&ConsistencyPromise::Convergence) {
-        return (Convergence::unknown("the scenario does not require this level"), recovery);
+        return (
+            Convergence::unknown("the scenario does not require this level"),
+            recovery,
+        );
     }
     let excuse = liveness.explain_incomplete_convergence(ended);
-    (Convergence::check(world, scenario.clients.keys, quorum, excuse), recovery)
+    (
+        Convergence::check(world, scenario.clients.keys, quorum, excuse),
+        recovery,
+    )
 }
 
 /// Returns an outcome with the figures of the engine and of the monitor, and without checks.
@@ -340,27 +475,42 @@ fn collect_figures<P: Process, C: Client<P>>(
 }
 
 /// Scripts depend on the order of the checks in the results of a run.
-fn sort_checks(scenario: &Scenario, [invariants, history, end]: [Vec<CheckResult>; 3]) -> Vec<CheckResult> {
-    let (first, last): (Vec<_>, Vec<_>) =
-        end.into_iter().partition(|check| precedes_history(scenario, check));
+fn sort_checks(
+    scenario: &Scenario,
+    [invariants, history, end]: [Vec<CheckResult>; 3],
+) -> Vec<CheckResult> {
+    let (first, last): (Vec<_>, Vec<_>) = end
+        .into_iter()
+        .partition(|check| precedes_history(scenario, check));
     [invariants, first, history, last].concat()
 }
 
 /// Gives `liveness`, which the extra time has appended, the place that it has in a longer run.
-fn sort_check_of_extra_time(scenario: &Scenario, checks: &mut Vec<CheckResult>, invariant_count: usize) {
-    if let Some(check) = checks.pop_if(|check| check.name == LIVENESS && precedes_history(scenario, check)) {
+fn sort_check_of_extra_time(
+    scenario: &Scenario,
+    checks: &mut Vec<CheckResult>,
+    invariant_count: usize,
+) {
+    if let Some(check) =
+        checks.pop_if(|check| check.name == LIVENESS && precedes_history(scenario, check))
+    {
         checks.insert(invariant_count, check);
     }
 }
 
 /// `check` judges the recovery of the cluster.
 fn precedes_history(scenario: &Scenario, check: &CheckResult) -> bool {
-    !has_scheduled_faults(scenario) && scenario.liveness.within.is_none() && check.verdict != Verdict::Invalid
+    !has_scheduled_faults(scenario)
+        && scenario.liveness.within.is_none()
+        && check.verdict != Verdict::Invalid
 }
 
 fn decide_verdict(outcome: &mut Outcome) {
     let occurs = |verdict: &Verdict| outcome.checks.iter().any(|check| check.verdict == *verdict);
-    outcome.verdict = [Verdict::Invalid, Verdict::Unknown].into_iter().find(occurs).unwrap_or(Verdict::Valid);
+    outcome.verdict = [Verdict::Invalid, Verdict::Unknown]
+        .into_iter()
+        .find(occurs)
+        .unwrap_or(Verdict::Valid);
 
     if outcome.verdict == Verdict::Valid && outcome.operations.ok == 0 {
         let detail = match outcome.operations.total() {

@@ -1,8 +1,9 @@
 //! Records the abstract states that a run reaches, for guided sweeps.
 //!
-//! An abstract state of the cluster describes two nodes at a critical moment: the node that reached the moment,
-//! and one other node. With all details, nearly every run would reach new states, and the important states would
-//! get few forks. So the recorder keeps several *views* of the two nodes, each with a few details.
+//! An abstract state of the cluster describes two nodes at a critical moment: the node that reached
+//! the moment, and one other node. With all details, nearly every run would reach new states, and
+//! the important states would get few forks. So the recorder keeps several *views* of the two
+//! nodes, each with a few details.
 
 use std::hash::Hash;
 
@@ -30,7 +31,8 @@ const MIN_INTERVAL: SimDuration = SimDuration::from_ms(25);
 const MAX_NODES: usize = 32;
 
 pub(super) struct StateRecorder {
-    /// The recorder keeps only states between the run's last change of seed and the end of all faults.
+    /// The recorder keeps only states between the run's last change of seed and the end of all
+    /// faults.
     period: (SimTime, SimTime),
     /// The critical moments that nodes reported while the engine handled the current event.
     pending: Vec<(NodeId, &'static str)>,
@@ -65,7 +67,9 @@ impl StateRecorder {
     }
 
     fn add_moment(&mut self, at: SimTime, node: NodeId, moment: &'static str) {
-        let Some(times) = self.recorded_at.get_mut(node.index()) else { return };
+        let Some(times) = self.recorded_at.get_mut(node.index()) else {
+            return;
+        };
         match times.iter_mut().find(|(name, _)| *name == moment) {
             Some((_, last)) if at.since(*last) < MIN_INTERVAL => return,
             Some((_, last)) => *last = at,
@@ -94,14 +98,32 @@ impl StateRecorder {
             moment.hash(&mut common);
             let is_other = |(other, _): &(NodeId, _)| *other != node || self.nodes.len() == 1;
             for (other, state) in (0..).map(NodeId).zip(&self.nodes).filter(is_other) {
-                let link = [world.process(other).is_some(), world.are_nodes_connected(node, other)];
-                let surroundings = [[false; 2], [world.has_unsynced_writes(node), false], [false; 2], link];
-                for (view, hash) in self.nodes[node.index()].hash_views(state).into_iter().enumerate() {
+                let link = [
+                    world.process(other).is_some(),
+                    world.are_nodes_connected(node, other),
+                ];
+                let surroundings = [
+                    [false; 2],
+                    [world.has_unsynced_writes(node), false],
+                    [false; 2],
+                    link,
+                ];
+                for (view, hash) in self.nodes[node.index()]
+                    .hash_views(state)
+                    .into_iter()
+                    .enumerate()
+                {
                     let mut digest = common;
                     (view, hash, surroundings[view]).hash(&mut digest);
                     let signature = digest.value();
                     if self.seen.insert(signature, ()).is_none() {
-                        self.reached.push(ReachedState { signature, view, moment, at: now, events });
+                        self.reached.push(ReachedState {
+                            signature,
+                            view,
+                            moment,
+                            at: now,
+                            events,
+                        });
                     }
                 }
             }

@@ -14,8 +14,8 @@ use crate::storage::DiskConfig;
 use crate::workload::WorkloadConfig;
 use crate::{clocks, network, storage, workload};
 
-/// Returns a scenario without swarm testing. With `seed`, the original scenario and the returned scenario
-/// produce the same run.
+/// Returns a scenario without swarm testing. With `seed`, the original scenario and the returned
+/// scenario produce the same run.
 pub fn unfold(scenario: &Scenario, seed: Seed) -> Cow<'_, Scenario> {
     let is_preset = scenario.liveness.has_preset_limit;
     let mut unfolded = match &scenario.swarm {
@@ -23,8 +23,15 @@ pub fn unfold(scenario: &Scenario, seed: Seed) -> Cow<'_, Scenario> {
         None if is_preset => scenario.clone(),
         None => return Cow::Borrowed(scenario),
     };
-    let within = unfolded.liveness.within.filter(|max| !is_preset || unfolded.can_recover_within(*max));
-    unfolded.liveness = Liveness { within, has_preset_limit: false, ..unfolded.liveness };
+    let within = unfolded
+        .liveness
+        .within
+        .filter(|max| !is_preset || unfolded.can_recover_within(*max));
+    unfolded.liveness = Liveness {
+        within,
+        has_preset_limit: false,
+        ..unfolded.liveness
+    };
     remove_settings_without_effect(&mut unfolded);
     Cow::Owned(unfolded)
 }
@@ -39,22 +46,38 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
         think: scenario.clients.open.is_none(),
     };
     let is_valid = |drawn: &GeneratedSettings| {
-        apply_random_settings(scenario, drawn.clone()).is_ok_and(|one| one.find_setting_conflict().is_none())
+        apply_random_settings(scenario, drawn.clone())
+            .is_ok_and(|one| one.find_setting_conflict().is_none())
     };
     let mut drawn = swarm.generate_settings_without_conflicts(seed, &baseline, is_valid);
-    let healing = scenario.liveness.healing.map_or(SimTime::MAX, |healing| healing.at);
-    let faults_end =
-        swarm.add_faults_of_forks(seed, scenario.forks_of_seed(seed), healing, &baseline, &mut drawn);
-    let mut unfolded = apply_random_settings(scenario, drawn)
-        .unwrap_or_else(|problem| panic!("a swarm drew an invalid `{}`: {}", problem.key, problem.message));
+    let healing = scenario
+        .liveness
+        .healing
+        .map_or(SimTime::MAX, |healing| healing.at);
+    let faults_end = swarm.add_faults_of_forks(
+        seed,
+        scenario.forks_of_seed(seed),
+        healing,
+        &baseline,
+        &mut drawn,
+    );
+    let mut unfolded = apply_random_settings(scenario, drawn).unwrap_or_else(|problem| {
+        panic!(
+            "a swarm drew an invalid `{}`: {}",
+            problem.key, problem.message
+        )
+    });
     // The faults of the scenario file stay in effect.
-    let end_of =
-        |fault: &Fault| fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample());
+    let end_of = |fault: &Fault| {
+        fault.find_time_of_last_effect(scenario.nodes, scenario.disk.sync.max_sample())
+    };
     if let Some(at) = scenario
         .faults
         .iter()
         .map(end_of)
-        .fold(faults_end, |all, one| Some(all?.max(one? + SimDuration::from_ns(1))))
+        .fold(faults_end, |all, one| {
+            Some(all?.max(one? + SimDuration::from_ns(1)))
+        })
     {
         end_faults_early(&mut unfolded, at);
     }
@@ -63,12 +86,23 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
 
 /// A forked run explores only the time shortly after its last fork.
 fn end_faults_early(scenario: &mut Scenario, at: SimTime) {
-    let Some(healing) = &mut scenario.liveness.healing else { return };
+    let Some(healing) = &mut scenario.liveness.healing else {
+        return;
+    };
     healing.at = healing.at.min(at);
-    for table in scenario.tables.iter_mut().filter(|table| table.header == "[liveness]") {
-        table.settings.insert_setting("after", SettingValue::Duration(healing.at.since(SimTime::ZERO)));
+    for table in scenario
+        .tables
+        .iter_mut()
+        .filter(|table| table.header == "[liveness]")
+    {
+        table.settings.insert_setting(
+            "after",
+            SettingValue::Duration(healing.at.since(SimTime::ZERO)),
+        );
         if !table.settings.has_key("stop_at_recovery") {
-            table.settings.insert_setting("stop_at_recovery", SettingValue::Bool(true));
+            table
+                .settings
+                .insert_setting("stop_at_recovery", SettingValue::Bool(true));
         }
     }
 }
@@ -77,50 +111,96 @@ fn end_faults_early(scenario: &mut Scenario, at: SimTime) {
 pub fn create_scenario_for_seed(scenario: &Scenario, seed: Seed) -> Scenario {
     let mut of_run = unfold(scenario, seed).into_owned();
     let seed = ForkedSeed::new(seed, scenario.forks_of_seed(seed));
-    let top = of_run.tables.iter_mut().find(|table| table.header.is_empty());
+    let top = of_run
+        .tables
+        .iter_mut()
+        .find(|table| table.header.is_empty());
     if let Some(top) = top.filter(|top| top.settings.seed("seed").as_ref() != Some(&seed)) {
-        top.settings.insert_setting("seed", SettingValue::from(&seed));
+        top.settings
+            .insert_setting("seed", SettingValue::from(&seed));
     }
     (of_run.seed, of_run.forks) = (seed.seed, seed.forks);
     of_run
 }
 
-fn apply_random_settings(scenario: &Scenario, drawn: GeneratedSettings) -> Result<Scenario, KeyProblem> {
-    let GeneratedSettings { network, disk, clock, clients, protocol, faults } = drawn;
-    let mut unfolded = Scenario { swarm: None, ..scenario.clone() };
+fn apply_random_settings(
+    scenario: &Scenario,
+    drawn: GeneratedSettings,
+) -> Result<Scenario, KeyProblem> {
+    let GeneratedSettings {
+        network,
+        disk,
+        clock,
+        clients,
+        protocol,
+        faults,
+    } = drawn;
+    let mut unfolded = Scenario {
+        swarm: None,
+        ..scenario.clone()
+    };
     unfolded.tables.retain(|table| table.header != "[swarm]");
     let own = format!("[{}]", scenario.protocol);
     let headers = ["[network]", "[disk]", "[clock]", "[clients]", own.as_str()];
-    for (header, drawn) in headers.into_iter().zip([&network, &disk, &clock, &clients, &protocol]) {
-        if let Some(table) = unfolded.tables.iter_mut().find(|table| table.header == header) {
+    for (header, drawn) in headers
+        .into_iter()
+        .zip([&network, &disk, &clock, &clients, &protocol])
+    {
+        if let Some(table) = unfolded
+            .tables
+            .iter_mut()
+            .find(|table| table.header == header)
+        {
             add_missing_settings(&mut table.settings, drawn);
         }
     }
     for (kind, mut settings) in faults {
         let fault = Fault::from_settings(kind, &settings)?;
-        unfolded.triggers.extend(FaultTrigger::from_settings(&unfolded.faults, &settings));
+        unfolded
+            .triggers
+            .extend(FaultTrigger::from_settings(&unfolded.faults, &settings));
         unfolded.faults.push(fault);
         settings.insert_setting("kind", SettingValue::Text(kind.to_owned()));
-        unfolded.tables.push(SectionSettings { header: "[[faults]]".to_owned(), settings });
+        unfolded.tables.push(SectionSettings {
+            header: "[[faults]]".to_owned(),
+            settings,
+        });
     }
     add_missing_settings(&mut unfolded.protocol_settings, &protocol);
     apply_settings_to_scenario(&mut unfolded).map(|()| unfolded)
 }
 
 fn add_missing_settings(settings: &mut Settings, drawn: &Settings) {
-    let missing: Vec<_> = drawn.iter().filter(|(key, _)| !settings.is_set_by_scenario(key)).collect();
-    missing.into_iter().for_each(|(key, value)| settings.insert_setting(key, value.clone()));
+    let missing: Vec<_> = drawn
+        .iter()
+        .filter(|(key, _)| !settings.is_set_by_scenario(key))
+        .collect();
+    missing
+        .into_iter()
+        .for_each(|(key, value)| settings.insert_setting(key, value.clone()));
 }
 
 fn apply_settings_to_scenario(scenario: &mut Scenario) -> Result<(), KeyProblem> {
-    let links = scenario.tables.iter().filter(|table| table.header == format!("[[{}]]", LINK_SECTION.name));
+    let links = scenario
+        .tables
+        .iter()
+        .filter(|table| table.header == format!("[[{}]]", LINK_SECTION.name));
     let links: Vec<Settings> = links.map(|table| table.settings.clone()).collect();
-    let sections = [network::SECTION, storage::SECTION, clocks::SECTION, workload::SECTION];
-    let [network, disk, clock, clients] = sections.map(|section| scenario.section_settings(&section));
+    let sections = [
+        network::SECTION,
+        storage::SECTION,
+        clocks::SECTION,
+        workload::SECTION,
+    ];
+    let [network, disk, clock, clients] =
+        sections.map(|section| scenario.section_settings(&section));
     let topology = scenario.network.topology.clone();
     let clients = WorkloadConfig::from_settings(&clients)?;
     scenario.clients = clients.set_nearest_nodes(topology.as_deref(), scenario.nodes);
-    scenario.network = NetworkConfig { topology, ..NetworkConfig::from_settings(&network, &links) };
+    scenario.network = NetworkConfig {
+        topology,
+        ..NetworkConfig::from_settings(&network, &links)
+    };
     scenario.disk = DiskConfig::from_settings(&disk);
     scenario.clock = ClockConfig::from_settings(&clock);
     Ok(())
@@ -128,7 +208,10 @@ fn apply_settings_to_scenario(scenario: &mut Scenario) -> Result<(), KeyProblem>
 
 /// The scenario reader rejects keys without an effect.
 fn remove_settings_without_effect(scenario: &mut Scenario) {
-    let (own, idle) = (format!("[{}]", scenario.protocol), scenario.find_keys_without_effect());
+    let (own, idle) = (
+        format!("[{}]", scenario.protocol),
+        scenario.find_keys_without_effect(),
+    );
     let has_bound = scenario.liveness.within.is_some();
     for SectionSettings { header, settings } in &mut scenario.tables {
         if header == "[liveness]" && !has_bound {
@@ -144,8 +227,12 @@ pub fn to_toml(scenario: &Scenario) -> String {
     let mut text = String::new();
     for table in &scenario.tables {
         let SectionSettings { header, settings } = table;
-        let kept = table.list_merged_settings().filter(|(key, _)| settings.is_set_by_scenario(key));
-        let lines: String = kept.map(|(key, value)| format!("{key} = {value}\n")).collect();
+        let kept = table
+            .list_merged_settings()
+            .filter(|(key, _)| settings.is_set_by_scenario(key));
+        let lines: String = kept
+            .map(|(key, value)| format!("{key} = {value}\n"))
+            .collect();
         if header.is_empty() {
             text += &lines;
         } else if header.starts_with("[[") || !lines.is_empty() {

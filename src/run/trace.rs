@@ -10,7 +10,8 @@ use crate::process::{Payload, Process};
 
 /// The watcher `()` ignores all events.
 pub trait Watcher {
-    /// If `traces` returns true, the run calls [`on_line`](Watcher::on_line) for each line of the trace.
+    /// If `traces` returns true, the run calls [`on_line`](Watcher::on_line) for each line of the
+    /// trace.
     fn traces(&self) -> bool {
         false
     }
@@ -22,7 +23,8 @@ pub trait Watcher {
         false
     }
 
-    /// Receives each observation that a node reports to the monitors. The digest does not cover observations.
+    /// Receives each observation that a node reports to the monitors. The digest does not cover
+    /// observations.
     fn on_observation(&mut self, _observation: &dyn fmt::Debug) {}
 
     /// If `needs_details` returns true, the run calls [`on_detail`](Watcher::on_detail).
@@ -35,7 +37,8 @@ pub trait Watcher {
     #[doc(hidden)]
     fn on_detail(&mut self, _event: u64, _at: SimTime, _detail: RunDetail<'_>) {}
 
-    /// Returns the id of the next observation, if the watcher needs details and will record this observation.
+    /// Returns the id of the next observation, if the watcher needs details and will record this
+    /// observation.
     #[doc(hidden)]
     fn identify_next_observation(&mut self, _event: u64, _at: SimTime) -> Option<ObservationId> {
         None
@@ -46,13 +49,14 @@ pub trait Watcher {
         true
     }
 
-    /// If the watcher has ended the run because of a limit, describes the limit. The verdict is then `unknown`.
+    /// If the watcher has ended the run because of a limit, describes the limit. The verdict is
+    /// then `unknown`.
     fn describe_reached_limit(&self) -> Option<String> {
         None
     }
 
-    /// A run calls `on_check_step` after the last event, and then repeatedly during the check of the history.
-    /// If `on_check_step` returns false, the check ends.
+    /// A run calls `on_check_step` after the last event, and then repeatedly during the check of
+    /// the history. If `on_check_step` returns false, the check ends.
     fn on_check_step(&mut self) -> bool {
         true
     }
@@ -81,7 +85,10 @@ impl TraceLine {
         ("operation", "a client starts or ends an operation"),
         ("timer", "a timer of a node or client fires"),
         ("durable", "writes of a node become durable or fail"),
-        ("observe", "a node reports its state, such as a new role or an applied entry"),
+        (
+            "observe",
+            "a node reports its state, such as a new role or an applied entry",
+        ),
         ("start", "a node starts"),
         ("crash", "a node crashes"),
         ("pause", "a node is paused"),
@@ -89,69 +96,138 @@ impl TraceLine {
         ("fault", "a fault begins"),
         ("over", "one fault ends"),
         ("settle", "all faults end for the rest of the run"),
-        ("clear", "newer name of `settle`, which traces do not contain"),
-        ("connectivity", "the groups of nodes that can reach each other change"),
+        (
+            "clear",
+            "newer name of `settle`, which traces do not contain",
+        ),
+        (
+            "connectivity",
+            "the groups of nodes that can reach each other change",
+        ),
         ("admin", "a node receives an admin command"),
-        ("moment", "a node reaches a critical moment, such as elected"),
+        (
+            "moment",
+            "a node reaches a critical moment, such as elected",
+        ),
     ];
 
     /// `roles` contains the first node id of each role.
-    pub(super) fn new<P: Process>(event: u64, time: SimTime, what: &Happening<P>, roles: &[NodeId]) -> Self {
+    pub(super) fn new<P: Process>(
+        event: u64,
+        time: SimTime,
+        what: &Happening<P>,
+        roles: &[NodeId],
+    ) -> Self {
         use Happening::*;
         let format = |node: &NodeId, value: &dyn fmt::Debug| format_event(*node, value, roles);
         let (kind, place, text) = match what {
-            Started { node, incarnation: n } => ("start", node.to_string(), format!("incarnation {n}")),
-            Message { from, to, message } => ("message", format!("{from} -> {to}"), format(from, message)),
-            Request { client, to, id, request } => {
-                ("request", format!("{client} -> {to}"), format!("#{} {}", id.0, format(to, request)))
+            Started {
+                node,
+                incarnation: n,
+            } => ("start", node.to_string(), format!("incarnation {n}")),
+            Message { from, to, message } => {
+                ("message", format!("{from} -> {to}"), format(from, message))
             }
-            Response { from, client, id, response } => {
-                ("response", format!("{from} -> {client}"), format!("#{} {}", id.0, format(from, response)))
-            }
-            Lost { link: LinkId { from, to }, kind, why } => {
-                ("lost", format!("{from} -> {to}"), format!("{kind}: {}", describe_message_loss(*why)))
-            }
+            Request {
+                client,
+                to,
+                id,
+                request,
+            } => (
+                "request",
+                format!("{client} -> {to}"),
+                format!("#{} {}", id.0, format(to, request)),
+            ),
+            Response {
+                from,
+                client,
+                id,
+                response,
+            } => (
+                "response",
+                format!("{from} -> {client}"),
+                format!("#{} {}", id.0, format(from, response)),
+            ),
+            Lost {
+                link: LinkId { from, to },
+                kind,
+                why,
+            } => (
+                "lost",
+                format!("{from} -> {to}"),
+                format!("{kind}: {}", describe_message_loss(*why)),
+            ),
             Timer { node, timer } => ("timer", node.to_string(), format(node, timer)),
-            ClientTimer { client, timer } => {
-                ("timer", client.to_string(), format!("client timer {}", timer.0))
-            }
+            ClientTimer { client, timer } => (
+                "timer",
+                client.to_string(),
+                format!("client timer {}", timer.0),
+            ),
             Durable { node, writes } => ("durable", node.to_string(), format!("{writes} writes")),
             Moment { node, peer, name } => {
                 let peer = peer.map_or_else(String::new, |peer| format!(", with {peer}"));
                 ("moment", node.to_string(), format!("{name}{peer}"))
             }
             Admin { node, command } => ("admin", node.to_string(), command.kind().to_owned()),
-            Fault { action, targets, lasts } => {
+            Fault {
+                action,
+                targets,
+                lasts,
+            } => {
                 let lasts = lasts.map_or_else(String::new, |lasts| format!(", for {lasts}"));
                 ("fault", format!("{targets:?}"), format!("{action}{lasts}"))
             }
             Over { action, targets } => ("over", format!("{targets:?}"), action.to_string()),
-            Crashed { node, writes_lost, .. } => {
-                ("crash", node.to_string(), format!("{writes_lost} unsynced writes lost"))
-            }
+            Crashed {
+                node, writes_lost, ..
+            } => (
+                "crash",
+                node.to_string(),
+                format!("{writes_lost} unsynced writes lost"),
+            ),
             Paused { node, lasts, .. } => ("pause", node.to_string(), format!("for {lasts}")),
             Disk { node, trouble } => ("disk", node.to_string(), describe_disk_fault(*trouble)),
             Settled { core } => ("settle", format!("{core:?}"), "all faults end".to_owned()),
-            Connectivity { components } => ("connectivity", String::new(), format!("{components:?}")),
+            Connectivity { components } => {
+                ("connectivity", String::new(), format!("{components:?}"))
+            }
         };
-        debug_assert!(Self::KINDS.iter().any(|(known, _)| *known == kind), "`replay --kind` rejects {kind}");
-        TraceLine { event, time, kind, place, text }
+        debug_assert!(
+            Self::KINDS.iter().any(|(known, _)| *known == kind),
+            "`replay --kind` rejects {kind}"
+        );
+        TraceLine {
+            event,
+            time,
+            kind,
+            place,
+            text,
+        }
     }
 }
 
-/// Protocols with several roles number the nodes of each role from 0. In the returned text, each node of
-/// the cluster has a unique number.
+/// Protocols with several roles number the nodes of each role from 0. In the returned text, each
+/// node of the cluster has a unique number.
 pub(super) fn format_event(node: NodeId, value: &dyn fmt::Debug, role_starts: &[NodeId]) -> String {
-    let first = role_starts.iter().rfind(|start| **start <= node).map_or(0, |start| start.0);
+    let first = role_starts
+        .iter()
+        .rfind(|start| **start <= node)
+        .map_or(0, |start| start.0);
     name_nodes_of_role(first, || format!("{value:?}"))
 }
 
 fn describe_disk_fault(trouble: DiskFaultEffect) -> String {
     match trouble {
         DiskFaultEffect::Stalled { until } => format!("a sync stalls until {until}"),
-        DiskFaultEffect::Failed { writes } => format!("a sync fails: {writes} writes are not durable"),
-        DiskFaultEffect::Refused { writes } => format!("the disk is full: {writes} writes rejected"),
-        DiskFaultEffect::Forgot { writes } => format!("{writes} writes lost that were reported as durable"),
+        DiskFaultEffect::Failed { writes } => {
+            format!("a sync fails: {writes} writes are not durable")
+        }
+        DiskFaultEffect::Refused { writes } => {
+            format!("the disk is full: {writes} writes rejected")
+        }
+        DiskFaultEffect::Forgot { writes } => {
+            format!("{writes} writes lost that were reported as durable")
+        }
         DiskFaultEffect::Rotted => "a durable record is corrupted".to_owned(),
         DiskFaultEffect::Lost => "the disk and all its records are lost".to_owned(),
     }

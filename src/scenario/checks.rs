@@ -22,20 +22,22 @@ settings! {
     #[derive(Clone, PartialEq, Debug)]
     #[non_exhaustive]
     pub struct CheckSettings {
-        /// Consistency levels that the client history must satisfy. Each level has its own check. The default
-        /// level is the one that the protocol guarantees with its settings. If reads may be stale, the
-        /// default level is usually `linearizable-writes` instead of `linearizable`. With `[[node_settings]]`,
-        /// the default level is the one that all nodes guarantee. Primary/secondary replication keeps its default
-        /// level with settings that can lose writes, so that a client that sees a loss makes the run invalid.
+        /// Consistency levels that the client history must satisfy. Each level has its own check.
+        /// The default level is the one that the protocol guarantees with its settings. If reads
+        /// may be stale, the default level is usually `linearizable-writes` instead of
+        /// `linearizable`. With `[[node_settings]]`, the default level is the one that all nodes
+        /// guarantee. Primary/secondary replication keeps its default level with settings that can
+        /// lose writes, so that a client that sees a loss makes the run invalid.
         pub levels: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::Level);
-        /// If true, the run checks operations as they complete, and ends at the first violation. Failing runs
-        /// then end sooner with the same verdict, but the check takes longer. By default, the history is
-        /// checked after the run.
+        /// If true, the run checks operations as they complete, and ends at the first violation.
+        /// Failing runs then end sooner with the same verdict, but the check takes longer. By
+        /// default, the history is checked after the run.
         pub stops_at_violation as stop_at_violation: bool = const { false };
-        /// Measurements to collect in every run. Measurements never change the verdict. The measurement
-        /// `durability` finds lost writes and dirty reads. The measurement `staleness` finds stale reads. The
-        /// measurement `outage` is the longest time in which no operation completed. If a limit ends a run
-        /// early, the run is not measured. By default, nothing is measured.
+        /// Measurements to collect in every run. Measurements never change the verdict. The
+        /// measurement `durability` finds lost writes and dirty reads. The measurement `staleness`
+        /// finds stale reads. The measurement `outage` is the longest time in which no operation
+        /// completed. If a limit ends a run early, the run is not measured. By default, nothing is
+        /// measured.
         pub measures as measure: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::Measure);
     }
     pub fn from_settings(settings: &Settings) -> Self;
@@ -55,25 +57,28 @@ settings! {
     #[derive(Clone, PartialEq, Debug)]
     #[non_exhaustive]
     pub struct LivenessSettings {
-        /// Time limit for a response to every client after the end of all faults. The default time limit
-        /// covers the protocol's recovery time, two requests to each node, and twenty round trips. For Raft,
-        /// the recovery time is long enough for ten elections. If messages can be lost, the default time
-        /// limit includes time for retries. The default time limit is at least 5 s. With random disk faults,
-        /// message corruption, burst loss, or message loss above 5 %, the time limit starts at the end of the
-        /// run, unless `within` or `after` is set.
+        /// Time limit for a response to every client after the end of all faults. The default time
+        /// limit covers the protocol's recovery time, two requests to each node, and twenty round
+        /// trips. For Raft, the recovery time is long enough for ten elections. If messages can be
+        /// lost, the default time limit includes time for retries. The default time limit is at
+        /// least 5 s. With random disk faults, message corruption, burst loss, or message loss
+        /// above 5 %, the time limit starts at the end of the run, unless `within` or `after` is
+        /// set.
         pub within: Option<SimDuration> = None, KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
-        /// Time at which all faults end permanently. Links heal, nodes restart, and the simulator repairs
-        /// disks and clocks. After all faults end, the network can delay messages, but does not lose them. By
-        /// default, swarm testing ends all faults early enough for the liveness check. Without swarm testing,
-        /// the default of `after` is the end of the last scheduled fault.
+        /// Time at which all faults end permanently. Links heal, nodes restart, and the simulator
+        /// repairs disks and clocks. After all faults end, the network can delay messages, but does
+        /// not lose them. By default, swarm testing ends all faults early enough for the liveness
+        /// check. Without swarm testing, the default of `after` is the end of the last scheduled
+        /// fault.
         pub after: Option<SimDuration> = None, KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
-        /// Probability that only a random majority of the nodes recovers when the faults end. The remaining
-        /// nodes stay crashed, or cannot communicate with the recovered nodes. By default, all nodes recover.
+        /// Probability that only a random majority of the nodes recovers when the faults end. The
+        /// remaining nodes stay crashed, or cannot communicate with the recovered nodes. By
+        /// default, all nodes recover.
         pub core: Option<Probability> = None;
-        /// If true, the run ends as soon as the cluster has recovered from the faults: every client got a
-        /// response, a write completed, and the replicas have caught up. The run also ends if too few nodes
-        /// are left to recover. Shorter runs test more seeds, but miss a cluster that stops again later.
-        /// With `clients.until`, a run never ends early. The default is false.
+        /// If true, the run ends as soon as the cluster has recovered from the faults: every client
+        /// got a response, a write completed, and the replicas have caught up. The run also ends if
+        /// too few nodes are left to recover. Shorter runs test more seeds, but miss a cluster that
+        /// stops again later. With `clients.until`, a run never ends early. The default is false.
         pub stops_at_recovery as stop_at_recovery: bool = const { false };
     }
     pub fn from_settings(settings: &Settings) -> Self;
@@ -84,7 +89,8 @@ settings! {
 pub struct Liveness {
     /// `None` selects the default time limit.
     pub within: Option<SimDuration>,
-    /// True if a preset set `within`. Such a limit is ignored if it is shorter than the estimated recovery time.
+    /// True if a preset set `within`. Such a limit is ignored if it is shorter than the estimated
+    /// recovery time.
     pub has_preset_limit: bool,
     pub healing: Option<Healing>,
 }
@@ -99,33 +105,61 @@ impl Decoder<'_> {
     ) -> (Vec<ConsistencyPromise>, bool, Vec<Measure>) {
         let table = self.decode_section(&CHECK, &[]);
         self.add_nonempty_section_settings("[check]", &table.settings);
-        let CheckSettings { levels: written, stops_at_violation, measures: all, .. } =
-            CheckSettings::from_settings(&table.settings);
+        let CheckSettings {
+            levels: written,
+            stops_at_violation,
+            measures: all,
+            ..
+        } = CheckSettings::from_settings(&table.settings);
         if all.as_ref().is_some_and(Vec::is_empty) {
             let label = "remove this key to measure nothing";
             self.add_error(table.value_span("measure"), "`measure` is empty", label);
         }
-        let mut measures: Vec<_> = all.iter().flatten().filter_map(|name| Measure::from_name(name)).collect();
+        let mut measures: Vec<_> = all
+            .iter()
+            .flatten()
+            .filter_map(|name| Measure::from_name(name))
+            .collect();
         measures.sort_unstable();
         let mut levels: Vec<ConsistencyPromise> = match &written {
-            Some(names) => names.iter().filter_map(|name| ConsistencyPromise::from_name(name)).collect(),
+            Some(names) => names
+                .iter()
+                .filter_map(|name| ConsistencyPromise::from_name(name))
+                .collect(),
             None => self.find_default_levels(own, node_settings, stops_at_violation),
         };
         levels.sort_unstable();
         let duration = self.top.settings.duration("duration");
-        let clients_stop = duration.is_none_or(|duration| until.is_some_and(|until| until < duration));
+        let clients_stop =
+            duration.is_none_or(|duration| until.is_some_and(|until| until < duration));
         if written.is_some() && levels.is_empty() {
-            let label = "without a level the run is not checked: remove `levels` to check `linearizable`";
+            let label =
+                "without a level the run is not checked: remove `levels` to check `linearizable`";
             self.add_error(table.value_span("levels"), "`levels` is empty", label);
-        } else if written.is_some() && levels.contains(&ConsistencyPromise::Convergence) && !clients_stop {
-            let label = "replicas converge after clients stop: set `until` in `[clients]`, below `duration`";
-            self.add_error(table.value_span("levels"), "`convergence` cannot be checked", label);
+        } else if written.is_some()
+            && levels.contains(&ConsistencyPromise::Convergence)
+            && !clients_stop
+        {
+            let label = "replicas converge after clients stop: set `until` in `[clients]`, below \
+                 `duration`";
+            self.add_error(
+                table.value_span("levels"),
+                "`convergence` cannot be checked",
+                label,
+            );
         }
         if stops_at_violation && !levels.contains(&ConsistencyPromise::Level(Level::Linearizable)) {
-            let reason =
-                if written.is_some() { ", and `levels` does not contain it" } else { ": add it to `levels`" };
+            let reason = if written.is_some() {
+                ", and `levels` does not contain it"
+            } else {
+                ": add it to `levels`"
+            };
             let label = format!("only violations of `linearizable` can stop a run{reason}");
-            self.add_error(table.value_span("stop_at_violation"), "`stop_at_violation` has no effect", label);
+            self.add_error(
+                table.value_span("stop_at_violation"),
+                "`stop_at_violation` has no effect",
+                label,
+            );
         }
         (levels, stops_at_violation, measures)
     }
@@ -137,19 +171,28 @@ impl Decoder<'_> {
         node_settings: &[NodeSettings],
         stops_at_violation: bool,
     ) -> Vec<ConsistencyPromise> {
-        let (Some(protocol), Some(own)) = (self.protocol, own) else { return super::LINEARIZABLE.to_vec() };
+        let (Some(protocol), Some(own)) = (self.protocol, own) else {
+            return super::LINEARIZABLE.to_vec();
+        };
         let common = (protocol.promises)(&own.settings);
-        let of_tables =
-            node_settings.iter().map(|table| (protocol.promises)(&table.merge_with(&own.settings)));
+        let of_tables = node_settings
+            .iter()
+            .map(|table| (protocol.promises)(&table.merge_with(&own.settings)));
         let all: Vec<&[ConsistencyPromise]> = of_tables.chain([common]).collect();
 
         let is_guaranteed = |level: &ConsistencyPromise| {
-            all.iter().all(|levels| levels.iter().any(|promise| promise.implies_promise(*level)))
+            all.iter()
+                .all(|levels| levels.iter().any(|promise| promise.implies_promise(*level)))
         };
-        let mut levels = if common.iter().all(is_guaranteed) { common.to_vec() } else { all.concat() };
+        let mut levels = if common.iter().all(is_guaranteed) {
+            common.to_vec()
+        } else {
+            all.concat()
+        };
         levels.retain(is_guaranteed);
 
-        // If the settings void the usual guarantee, a scenario can still ask for the violation of a level.
+        // If the settings void the usual guarantee, a scenario can still ask for the violation of a
+        // level.
         if levels.is_empty() || levels != common {
             levels.extend(self.find_expected_level());
             if stops_at_violation {
@@ -163,22 +206,37 @@ impl Decoder<'_> {
     }
 
     fn find_expected_level(&self) -> Option<ConsistencyPromise> {
-        let check = self.root.get(EXPECT.name)?.get_ref().get("check")?.get_ref().as_str()?;
-        let mut levels = super::LINEARIZABLE.iter().chain(super::LINEARIZABLE_WRITES).copied();
+        let check = self
+            .root
+            .get(EXPECT.name)?
+            .get_ref()
+            .get("check")?
+            .get_ref()
+            .as_str()?;
+        let mut levels = super::LINEARIZABLE
+            .iter()
+            .chain(super::LINEARIZABLE_WRITES)
+            .copied();
         levels.find(|level| level.find_check_name() == check)
     }
 
-    /// The `duration` of a preset gives way to a file that needs more time for `liveness`. Contestants must
-    /// run equally long, so a comparison has to set `duration` itself.
+    /// The `duration` of a preset gives way to a file that needs more time for `liveness`.
+    /// Contestants must run equally long, so a comparison has to set `duration` itself.
     pub(super) fn lengthen_run_of_preset(&mut self, liveness: &DecodedTable) {
-        let Some(duration) = self.top.settings.duration("duration") else { return };
+        let Some(duration) = self.top.settings.duration("duration") else {
+            return;
+        };
         if !self.is_set_by_preset(&self.top, "duration") || !self.contestants.is_empty() {
             return;
         }
 
         let after = liveness.settings.duration("after");
         let within = liveness.settings.duration("within").unwrap_or_default();
-        let required = if self.is_set_by_preset(liveness, "within") { SimDuration::ZERO } else { within };
+        let required = if self.is_set_by_preset(liveness, "within") {
+            SimDuration::ZERO
+        } else {
+            within
+        };
         // The default of `after` is at least half of the run.
         if after.unwrap_or(required) + required < duration {
             return;
@@ -187,7 +245,9 @@ impl Decoder<'_> {
         let recovery = SimDuration::from_ns(within.as_ns() + within.as_ns() / 4);
         let longer = after.unwrap_or(recovery) + recovery;
         if longer <= YEAR {
-            self.top.settings.insert_setting("duration", SettingValue::Duration(longer));
+            self.top
+                .settings
+                .insert_setting("duration", SettingValue::Duration(longer));
         }
     }
 
@@ -210,45 +270,84 @@ impl Decoder<'_> {
             table.settings.remove_setting("within");
         }
         // Scenarios that set `swarm.chance`, even to 0, have a default for `liveness.after`.
-        let chance = self.root.get(SWARM.name).and_then(|swarm| swarm.get_ref().get("chance"));
+        let chance = self
+            .root
+            .get(SWARM.name)
+            .and_then(|swarm| swarm.get_ref().get("chance"));
         if (has_swarm || chance.is_some()) && !table.settings.has_key("after") {
             // By default, all faults end in the second half of the run.
             let duration = duration.unwrap_or_default().as_ns();
             let within = within.map_or(duration / 3, SimDuration::as_ns);
-            let after = duration.saturating_sub(within.saturating_add(within / 4)).max(duration / 2).max(1);
-            table.settings.insert_setting("after", SettingValue::Duration(SimDuration::from_ns(after)));
+            let after = duration
+                .saturating_sub(within.saturating_add(within / 4))
+                .max(duration / 2)
+                .max(1);
+            table
+                .settings
+                .insert_setting("after", SettingValue::Duration(SimDuration::from_ns(after)));
         }
         let settings = LivenessSettings::from_settings(&table.settings);
         let after = settings.after;
         self.add_nonempty_section_settings("[liveness]", &table.settings);
         let nodes = self.nodes;
         let end = |fault: &Fault| fault.find_time_of_last_effect(nodes, SimDuration::ZERO);
-        let last_end = faults.iter().filter_map(end).max().unwrap_or(SimTime::ZERO).since(SimTime::ZERO);
+        let last_end = faults
+            .iter()
+            .filter_map(end)
+            .max()
+            .unwrap_or(SimTime::ZERO)
+            .since(SimTime::ZERO);
         if let Some(duration) = duration.filter(|_| table.is_valid)
             && let Some(problem) = explain_too_short_run(&settings, last_end, duration)
         {
             self.report_conflict(&problem, &[&table]);
         }
         let core = settings.core.unwrap_or_default();
-        let healing = after.map(|after| Healing { at: SimTime::ZERO + after, core });
+        let healing = after.map(|after| Healing {
+            at: SimTime::ZERO + after,
+            core,
+        });
         // The liveness time limit of a base file can be too short for the latency in the scenario.
-        let is_slow = network.config.as_ref().is_some_and(|config| config.tail_latency() > MAX_FAST_LATENCY);
-        let spans = network.table.values.get("latency").zip(table.values.get("within"));
-        let is_too_slow = is_slow && spans.is_some_and(|(new, old)| self.sources.takes_precedence(new, old));
+        let is_slow = network
+            .config
+            .as_ref()
+            .is_some_and(|config| config.tail_latency() > MAX_FAST_LATENCY);
+        let spans = network
+            .table
+            .values
+            .get("latency")
+            .zip(table.values.get("within"));
+        let is_too_slow =
+            is_slow && spans.is_some_and(|(new, old)| self.sources.takes_precedence(new, old));
         let needs_more_time = is_too_slow || self.needs_longer_liveness_limit(&table, own);
-        Liveness { within: within.filter(|_| !needs_more_time), has_preset_limit, healing }
+        Liveness {
+            within: within.filter(|_| !needs_more_time),
+            has_preset_limit,
+            healing,
+        }
     }
 
     /// A protocol with long timeouts may need more time for recovery than a preset allows.
-    fn needs_longer_liveness_limit(&self, liveness: &DecodedTable, own: Option<&DecodedTable>) -> bool {
-        let (Some(own), Some(within)) = (own, liveness.settings.duration("within")) else { return false };
-        let is_long = |one: &SettingValue| matches!(one, SettingValue::Duration(time) if *time * 2 > within);
+    fn needs_longer_liveness_limit(
+        &self,
+        liveness: &DecodedTable,
+        own: Option<&DecodedTable>,
+    ) -> bool {
+        let (Some(own), Some(within)) = (own, liveness.settings.duration("within")) else {
+            return false;
+        };
+        let is_long =
+            |one: &SettingValue| matches!(one, SettingValue::Duration(time) if *time * 2 > within);
         self.is_set_by_preset(liveness, "within")
-            && own.settings.iter().any(|(key, value)| own.settings.is_set_by_scenario(key) && is_long(value))
+            && own
+                .settings
+                .iter()
+                .any(|(key, value)| own.settings.is_set_by_scenario(key) && is_long(value))
     }
 }
 
-/// Presets and shipped scenarios set `liveness.within` long enough for latencies up to `MAX_FAST_LATENCY`.
+/// Presets and shipped scenarios set `liveness.within` long enough for latencies up to
+/// `MAX_FAST_LATENCY`.
 const MAX_FAST_LATENCY: SimDuration = SimDuration::from_ms(25);
 
 fn explain_too_short_run(
@@ -256,9 +355,17 @@ fn explain_too_short_run(
     until: SimDuration,
     duration: SimDuration,
 ) -> Option<KeyProblem> {
-    let LivenessSettings { within, after, core, .. } = *settings;
+    let LivenessSettings {
+        within,
+        after,
+        core,
+        ..
+    } = *settings;
     if core.is_some() && after.is_none() {
-        return Some(KeyProblem::new("core", "`core` needs `after`, the time at which faults are cleared"));
+        return Some(KeyProblem::new(
+            "core",
+            "`core` needs `after`, the time at which faults are cleared",
+        ));
     }
     if settings.stops_at_recovery && after.is_none() {
         let message = "`stop_at_recovery` needs `after`, the time at which faults are cleared";
@@ -271,7 +378,12 @@ fn explain_too_short_run(
     let key = if after.is_some() { "after" } else { "within" };
     let [needed, last, end] = [needed, until, duration].map(format_exact_duration);
     let has_faults = after.is_none() && !until.is_zero();
-    let reason = if has_faults { format!(" (faults may last until {last})") } else { String::new() };
-    let why = format!("liveness needs a run longer than {needed}{reason}, but this run ends after {end}");
+    let reason = if has_faults {
+        format!(" (faults may last until {last})")
+    } else {
+        String::new()
+    };
+    let why =
+        format!("liveness needs a run longer than {needed}{reason}, but this run ends after {end}");
     Some(KeyProblem::new(key, why).conflicting_with("duration"))
 }

@@ -30,8 +30,8 @@ pub enum ContestantSelection<'a> {
     All,
     /// A list such as `raft,paxos` replaces the contestants of the file.
     Protocols(&'a str),
-    /// `FILE#raft` selects the `[[contestant]]` table `raft`. In a file without `[[contestant]]` tables,
-    /// `FILE#raft` selects the protocol `raft`.
+    /// `FILE#raft` selects the `[[contestant]]` table `raft`. In a file without `[[contestant]]`
+    /// tables, `FILE#raft` selects the protocol `raft`.
     Named(&'a str),
 }
 
@@ -48,11 +48,18 @@ impl Reader<'_> {
         let mut sources = self.load_files(&source)?;
         match selection {
             ContestantSelection::All => {}
-            ContestantSelection::Protocols(list) => sources.add_file("--protocols", list, None, true),
+            ContestantSelection::Protocols(list) => {
+                sources.add_file("--protocols", list, None, true)
+            }
             ContestantSelection::Named(name) => sources.add_file("FILE#NAME", name, None, true),
         }
-        // If the command line selects the protocols, the file can contain sections of all protocols.
-        let ignored = if selection == ContestantSelection::All { &[][..] } else { self.protocols };
+        // If the command line selects the protocols, the file can contain sections of all
+        // protocols.
+        let ignored = if selection == ContestantSelection::All {
+            &[][..]
+        } else {
+            self.protocols
+        };
         let start = sources.last_file().start;
         let (mut contestants, mut problems) = (Vec::new(), Vec::new());
         let (mut index, mut count) = (0, 1);
@@ -62,13 +69,15 @@ impl Reader<'_> {
             let mut name = None;
             let (scenario, found, unused) =
                 self.decode_files(&mut sources, source.name.clone(), |root, problems| {
-                    let (mut all, names) = select_compared_scenarios(root, selection, start, problems);
+                    let (mut all, names) =
+                        select_compared_scenarios(root, selection, start, problems);
                     if let ContestantSelection::Named(name) = selection {
                         has_rivals = all.len() > 1;
                         match all.iter().position(|(known, _)| known == name) {
                             Some(selected) => all.swap(0, selected),
                             None => {
-                                let known: Vec<&str> = all.iter().map(|(known, _)| known.as_str()).collect();
+                                let known: Vec<&str> =
+                                    all.iter().map(|(known, _)| known.as_str()).collect();
                                 let span = start..start + name.len();
                                 problems.push(create_unknown_contestant_error(span, name, &known));
                             }
@@ -82,7 +91,9 @@ impl Reader<'_> {
             problems.extend(found);
             warnings.push(unused);
             contestants.extend(scenario.map(|mut scenario| {
-                scenario.name.extend(name.iter().flat_map(|name| ["/", name]));
+                scenario
+                    .name
+                    .extend(name.iter().flat_map(|name| ["/", name]));
                 Contestant { name, scenario }
             }));
             index += 1;
@@ -96,22 +107,36 @@ impl Reader<'_> {
             }
             return Ok(contestants);
         }
-        // Each error is reported only once, although shared sections are decoded for each contestant.
+        // Each error is reported only once, although shared sections are decoded for each
+        // contestant.
         let mut seen = BTreeSet::new();
         problems.retain(|problem| {
             let file = sources.file_at_offset(problem.span.start);
-            seen.insert((file.path.clone(), problem.span.start - file.start, problem.title.clone()))
+            seen.insert((
+                file.path.clone(),
+                problem.span.start - file.start,
+                problem.title.clone(),
+            ))
         });
         Err(Diagnostics::new(sources, problems))
     }
 
     /// A contestant that was not selected may need a setting at the top of the file.
-    fn remove_warnings_about_shared_settings(&self, source: &Source<'_>, selected: &mut Contestant) {
+    fn remove_warnings_about_shared_settings(
+        &self,
+        source: &Source<'_>,
+        selected: &mut Contestant,
+    ) {
         if selected.scenario.warnings.is_empty() {
             return;
         }
-        let all = self.read_all(source.clone(), ContestantSelection::All).unwrap_or_default();
-        if let Some(same) = all.into_iter().find(|contestant| contestant.name == selected.name) {
+        let all = self
+            .read_all(source.clone(), ContestantSelection::All)
+            .unwrap_or_default();
+        if let Some(same) = all
+            .into_iter()
+            .find(|contestant| contestant.name == selected.name)
+        {
             selected.scenario.warnings = same.scenario.warnings;
         }
     }
@@ -120,13 +145,19 @@ impl Reader<'_> {
 impl Decoder<'_> {
     pub(super) fn decode_contestant_list(&mut self, value: &Value<'_>) -> Option<Vec<String>> {
         let expected = "a list of contestants of this file";
-        let Some(list) = value.get_ref().as_array() else { return self.report_wrong_type(value, expected) };
+        let Some(list) = value.get_ref().as_array() else {
+            return self.report_wrong_type(value, expected);
+        };
         let mut names = BTreeSet::new();
         for element in list {
             let name = self.decode_text(element, "a text in quotes")?;
             if !self.contestants.contains(name) {
                 let known: Vec<&str> = self.contestants.iter().map(String::as_str).collect();
-                self.problems.push(create_unknown_contestant_error(element.span(), name, &known));
+                self.problems.push(create_unknown_contestant_error(
+                    element.span(),
+                    name,
+                    &known,
+                ));
                 return None;
             }
             if !names.insert(name.to_owned()) {
@@ -147,7 +178,10 @@ impl Decoder<'_> {
         };
         if warmup >= duration {
             let message = format!("`warmup` must be shorter than the run, which lasts {duration}");
-            self.report_conflict(&KeyProblem::new("warmup", message).conflicting_with("duration"), &[&table]);
+            self.report_conflict(
+                &KeyProblem::new("warmup", message).conflicting_with("duration"),
+                &[&table],
+            );
         }
         Some(warmup)
     }
@@ -164,15 +198,23 @@ fn select_compared_scenarios<'a>(
     argument_start: usize,
     problems: &mut Vec<Diagnostic>,
 ) -> (ContestantTables<'a>, BTreeSet<String>) {
-    let in_file = root.remove_entry(KEY).map(|(key, value)| read_contestants(key.span(), value, problems));
-    let names = in_file.iter().flatten().map(|(name, _)| name.clone()).collect();
+    let in_file = root
+        .remove_entry(KEY)
+        .map(|(key, value)| read_contestants(key.span(), value, problems));
+    let names = in_file
+        .iter()
+        .flatten()
+        .map(|(name, _)| name.clone())
+        .collect();
     let all = match (selection, in_file) {
         (ContestantSelection::Protocols(list), in_file) => {
             let mut all = make_contestant_names_unique(parse_protocol_list(list, argument_start));
             for (_, table) in &mut all {
                 let protocol = read_protocol_name(table);
                 let mut others = in_file.iter().flatten();
-                if let Some((_, other)) = others.find(|(_, other)| read_protocol_name(other) == protocol) {
+                if let Some((_, other)) =
+                    others.find(|(_, other)| read_protocol_name(other) == protocol)
+                {
                     *table = other.clone();
                 }
             }
@@ -184,7 +226,11 @@ fn select_compared_scenarios<'a>(
     (all, names)
 }
 
-fn read_contestants<'a>(key: Span, list: Value<'a>, problems: &mut Vec<Diagnostic>) -> ContestantTables<'a> {
+fn read_contestants<'a>(
+    key: Span,
+    list: Value<'a>,
+    problems: &mut Vec<Diagnostic>,
+) -> ContestantTables<'a> {
     let title = format!("`[[{KEY}]]` is a list of tables");
     let DeValue::Array(entries) = list.into_inner() else {
         let help = format!("write a `[[{KEY}]]` table for each contestant");
@@ -197,8 +243,11 @@ fn read_contestants<'a>(key: Span, list: Value<'a>, problems: &mut Vec<Diagnosti
         match entry.into_inner() {
             DeValue::Table(mut table) => {
                 let name = take_contestant_name(&mut table, problems);
-                // Contestants without a `name` can run the same protocol: the second `raft` becomes `raft-2`.
-                if read_protocol_name(&table) != Some(&name) && all.iter().any(|(other, _)| *other == name) {
+                // Contestants without a `name` can run the same protocol: the second `raft` becomes
+                // `raft-2`.
+                if read_protocol_name(&table) != Some(&name)
+                    && all.iter().any(|(other, _)| *other == name)
+                {
                     let title = format!("two contestants have the name {}", quote_input(&name));
                     problems.push(Diagnostic::new(span, title, "expected a unique `name`"));
                 }
@@ -218,20 +267,32 @@ fn take_contestant_name(table: &mut DeTable<'_>, problems: &mut Vec<Diagnostic>)
     for key in sections::SHARED {
         if let Some((name, _)) = table.remove_entry(key) {
             let label = "expected this key at the top of the file: all contestants share it";
-            problems.push(Diagnostic::new(name.span(), format!("a contestant cannot set `{key}`"), label));
+            problems.push(Diagnostic::new(
+                name.span(),
+                format!("a contestant cannot set `{key}`"),
+                label,
+            ));
         }
     }
     let name = table.remove("name").map(|value| {
         let name = value.get_ref().as_str().unwrap_or_default().to_owned();
-        // The name of a contestant must be valid in tables, on the command line, and as a folder name.
+        // The name of a contestant must be valid in tables, on the command line, and as a folder
+        // name.
         let is_valid = name.len() <= MAX_NAME_LENGTH
             && name.starts_with(|c: char| c.is_ascii_alphanumeric())
-            && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.+".contains(c));
+            && name
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "-_.+".contains(c));
         if !is_valid {
-            let expected = "letters, digits and `-`, `_`, `.`, `+`, beginning with a letter or digit";
+            let expected =
+                "letters, digits and `-`, `_`, `.`, `+`, beginning with a letter or digit";
             let found = describe_value(value.get_ref());
             let label = format!("expected up to {MAX_NAME_LENGTH} {expected}, found {found}");
-            problems.push(Diagnostic::new(value.span(), "invalid name of a contestant", label));
+            problems.push(Diagnostic::new(
+                value.span(),
+                "invalid name of a contestant",
+                label,
+            ));
         }
         name
     });
@@ -246,7 +307,12 @@ fn parse_protocol_list<'a>(list: &str, start: usize) -> ContestantTables<'a> {
         let name = item.trim().to_owned();
         let span = from..from + name.len();
         let value = Spanned::new(span.clone(), DeValue::String(Cow::Owned(name.clone())));
-        (name, [(Spanned::new(span, "protocol".into()), value)].into_iter().collect())
+        (
+            name,
+            [(Spanned::new(span, "protocol".into()), value)]
+                .into_iter()
+                .collect(),
+        )
     };
     list.split(',').map(contestant).collect()
 }
@@ -265,8 +331,11 @@ fn make_contestant_names_unique(mut all: ContestantTables<'_>) -> ContestantTabl
 }
 
 fn create_unknown_contestant_error(span: Span, name: &str, names: &[&str]) -> Diagnostic {
-    let label =
-        if names.is_empty() { "this file has no contestants" } else { "expected a contestant of this file" };
+    let label = if names.is_empty() {
+        "this file has no contestants"
+    } else {
+        "expected a contestant of this file"
+    };
     Diagnostic::unknown_name(span, "contestant", name, names, label)
 }
 
@@ -278,9 +347,14 @@ fn merge_contestant_into_scenario<'a>(
     ignored: &[ProtocolSpec],
 ) -> Option<String> {
     let (name, table) = (index < all.len()).then(|| all.swap_remove(index))?;
-    let protocol = read_protocol_name(&table).or(read_protocol_name(root)).map(str::to_owned);
+    let protocol = read_protocol_name(&table)
+        .or(read_protocol_name(root))
+        .map(str::to_owned);
     let ignored = ignored.iter().map(|protocol| protocol.name);
-    let others = all.iter().filter_map(|(_, other)| read_protocol_name(other)).chain(ignored);
+    let others = all
+        .iter()
+        .filter_map(|(_, other)| read_protocol_name(other))
+        .chain(ignored);
     for other in others.filter(|other| Some(*other) != protocol.as_deref()) {
         root.remove(other);
     }

@@ -9,15 +9,17 @@ use toml::Spanned;
 use toml::de::{DeInteger, DeTable, DeValue};
 
 use super::diagnostics::{
-    MAX_KEPT, find_name_within_two_edits, find_similar_name, format_alternatives, point_to_related_key,
-    quote_input, suggest_valid_names,
+    MAX_KEPT, find_name_within_two_edits, find_similar_name, format_alternatives,
+    point_to_related_key, quote_input, suggest_valid_names,
 };
 use super::sections::{MAX_NODES, list_sections};
 use super::sources::{ScenarioFiles, SourceFile};
-use super::{Diagnostic, FileOpener, OBSERVATIONS, ProtocolSpec, Reader, SectionSettings, sections};
+use super::{
+    Diagnostic, FileOpener, OBSERVATIONS, ProtocolSpec, Reader, SectionSettings, sections,
+};
 use crate::base::keys::{
-    CheckSpec, Key, KeyKind, KeyProblem, Moment, ReferencedFile, ScenarioItem, Section, SettingValue,
-    Settings, Target, format_duration_limit, parse_duration,
+    CheckSpec, Key, KeyKind, KeyProblem, Moment, ReferencedFile, ScenarioItem, Section,
+    SettingValue, Settings, Target, format_duration_limit, parse_duration,
 };
 use crate::base::{Digest, ForkedSeed, NodeId, Probability, Seed, SimDuration};
 use crate::check::{ConsistencyPromise, Measure};
@@ -33,7 +35,8 @@ pub(super) struct Decoder<'p> {
     pub(super) root: &'p DeTable<'p>,
     /// The scenario keys above the first section.
     pub(super) top: DecodedTable,
-    /// Contains all protocols until the key `protocol` is decoded, and then only the selected protocol.
+    /// Contains all protocols until the key `protocol` is decoded, and then only the selected
+    /// protocol.
     pub(super) protocols: &'p [ProtocolSpec],
     pub(super) protocol: Option<&'p ProtocolSpec>,
     pub(super) nodes: u32,
@@ -65,7 +68,11 @@ pub(super) struct DecodedTable {
 }
 
 impl<'p> Decoder<'p> {
-    pub(super) fn new(root: &'p DeTable<'p>, reader: &Reader<'p>, sources: &'p ScenarioFiles) -> Self {
+    pub(super) fn new(
+        root: &'p DeTable<'p>,
+        reader: &Reader<'p>,
+        sources: &'p ScenarioFiles,
+    ) -> Self {
         Decoder {
             root,
             top: DecodedTable::default(),
@@ -87,8 +94,16 @@ impl<'p> Decoder<'p> {
     }
 
     /// The caller decodes the tables in `inner`, such as `[topology.roles]`.
-    pub(super) fn decode_table(&mut self, keys: &[Key], table: &DeTable<'_>, inner: &[&str]) -> DecodedTable {
-        let mut decoded = DecodedTable { is_valid: true, ..DecodedTable::default() };
+    pub(super) fn decode_table(
+        &mut self,
+        keys: &[Key],
+        table: &DeTable<'_>,
+        inner: &[&str],
+    ) -> DecodedTable {
+        let mut decoded = DecodedTable {
+            is_valid: true,
+            ..DecodedTable::default()
+        };
         for (name, value) in table {
             if let Some(key) = keys.iter().find(|key| key.name == name.get_ref()) {
                 decoded.keys.insert(key.name, name.span());
@@ -100,10 +115,15 @@ impl<'p> Decoder<'p> {
                 }
             } else if !inner.contains(&name.get_ref().as_ref()) {
                 decoded.is_valid = false;
-                decoded.unknown_keys.push(Spanned::new(name.span(), name.get_ref().to_string()));
+                decoded
+                    .unknown_keys
+                    .push(Spanned::new(name.span(), name.get_ref().to_string()));
             }
         }
-        for key in keys.iter().filter(|key| !decoded.keys.contains_key(key.name)) {
+        for key in keys
+            .iter()
+            .filter(|key| !decoded.keys.contains_key(key.name))
+        {
             if let Some(value) = decode_default_value(key) {
                 decoded.settings.set_default_value(key.name, value);
             }
@@ -119,36 +139,73 @@ impl<'p> Decoder<'p> {
         if let DeValue::Table(table) = value.get_ref() {
             let mut decoded = self.decode_table(section.keys, table, inner);
             decoded.header = name.span();
-            let names = section.keys.iter().map(|key| key.name).chain(inner.iter().copied());
-            self.report_unknown_keys(&decoded, &names.collect::<Vec<_>>(), &format!("[{}]", section.name));
+            let names = section
+                .keys
+                .iter()
+                .map(|key| key.name)
+                .chain(inner.iter().copied());
+            self.report_unknown_keys(
+                &decoded,
+                &names.collect::<Vec<_>>(),
+                &format!("[{}]", section.name),
+            );
             return decoded;
         }
-        let label =
-            format!("expected one table `[{}]`, found {}", section.name, describe_value(value.get_ref()));
-        self.add_error(name.span(), format!("`{}` is a section", section.name), label);
-        DecodedTable { header: name.span(), ..DecodedTable::default() }
+        let label = format!(
+            "expected one table `[{}]`, found {}",
+            section.name,
+            describe_value(value.get_ref())
+        );
+        self.add_error(
+            name.span(),
+            format!("`{}` is a section", section.name),
+            label,
+        );
+        DecodedTable {
+            header: name.span(),
+            ..DecodedTable::default()
+        }
     }
 
     pub(super) fn decode_repeated_section(&mut self, section: &Section) -> Vec<DecodedTable> {
         let names: Vec<&str> = section.keys.iter().map(|key| key.name).collect();
-        let tables = self.list_section_tables(section).into_iter().map(|(header, table)| {
-            let decoded = DecodedTable { header, ..self.decode_table(section.keys, table, &[]) };
-            self.report_unknown_keys(&decoded, &names, &format!("[[{}]]", section.name));
-            decoded
-        });
+        let tables = self
+            .list_section_tables(section)
+            .into_iter()
+            .map(|(header, table)| {
+                let decoded = DecodedTable {
+                    header,
+                    ..self.decode_table(section.keys, table, &[])
+                };
+                self.report_unknown_keys(&decoded, &names, &format!("[[{}]]", section.name));
+                decoded
+            });
         tables.collect()
     }
 
-    pub(super) fn list_section_tables(&mut self, section: &Section) -> Vec<(Span, &'p DeTable<'p>)> {
+    pub(super) fn list_section_tables(
+        &mut self,
+        section: &Section,
+    ) -> Vec<(Span, &'p DeTable<'p>)> {
         let header = section.name;
         let (table, name) = match header.split_once('.') {
-            Some((outer, name)) => (self.root.get(outer).and_then(|table| table.get_ref().as_table()), name),
+            Some((outer, name)) => (
+                self.root
+                    .get(outer)
+                    .and_then(|table| table.get_ref().as_table()),
+                name,
+            ),
             None => (Some(self.root), header),
         };
-        let Some((key, value)) = table.and_then(|table| table.get_key_value(name)) else { return Vec::new() };
+        let Some((key, value)) = table.and_then(|table| table.get_key_value(name)) else {
+            return Vec::new();
+        };
         let title = format!("`{header}` is a list of tables");
         let DeValue::Array(array) = value.get_ref() else {
-            let label = format!("expected `[[{header}]]`, found {}", describe_value(value.get_ref()));
+            let label = format!(
+                "expected `[[{header}]]`, found {}",
+                describe_value(value.get_ref())
+            );
             self.add_error(key.span(), title, label).help =
                 Some(format!("write `[[{header}]]`, once for each"));
             return Vec::new();
@@ -165,7 +222,10 @@ impl<'p> Decoder<'p> {
     }
 
     pub(super) fn add_section_settings(&mut self, header: impl Into<String>, settings: Settings) {
-        self.tables.push(SectionSettings { header: header.into(), settings });
+        self.tables.push(SectionSettings {
+            header: header.into(),
+            settings,
+        });
     }
 
     /// The fingerprint omits unused sections, so it stays the same if a new version adds a section.
@@ -185,8 +245,16 @@ impl<'p> Decoder<'p> {
         self.problems.last_mut().expect("the error above")
     }
 
-    fn report_value_error(&mut self, error: &str, value: &Value<'_>, expected: &str) -> &mut Diagnostic {
-        let label = format!("expected {expected}, found {}", describe_value(value.get_ref()));
+    fn report_value_error(
+        &mut self,
+        error: &str,
+        value: &Value<'_>,
+        expected: &str,
+    ) -> &mut Diagnostic {
+        let label = format!(
+            "expected {expected}, found {}",
+            describe_value(value.get_ref())
+        );
         self.add_error(value.span(), format!("{error} `{}`", self.key), label)
     }
 
@@ -195,33 +263,60 @@ impl<'p> Decoder<'p> {
         None
     }
 
-    pub(super) fn report_unexpected_value<T>(&mut self, value: &Value<'_>, expected: &str) -> Option<T> {
+    pub(super) fn report_unexpected_value<T>(
+        &mut self,
+        value: &Value<'_>,
+        expected: &str,
+    ) -> Option<T> {
         self.report_value_error("invalid value for", value, expected);
         None
     }
 
-    pub(super) fn report_invalid_value<T>(&mut self, value: &Value<'_>, reason: String) -> Option<T> {
-        self.add_error(value.span(), format!("invalid value for `{}`", self.key), reason);
+    pub(super) fn report_invalid_value<T>(
+        &mut self,
+        value: &Value<'_>,
+        reason: String,
+    ) -> Option<T> {
+        self.add_error(
+            value.span(),
+            format!("invalid value for `{}`", self.key),
+            reason,
+        );
         None
     }
 
     pub(super) fn report_duplicate<T>(&mut self, element: &Value<'_>, name: &str) -> Option<T> {
-        self.add_error(element.span(), format!("`{}` names {name} twice", self.key), "this is a duplicate");
+        self.add_error(
+            element.span(),
+            format!("`{}` names {name} twice", self.key),
+            "this is a duplicate",
+        );
         None
     }
 
-    pub(super) fn report_unknown_choice<T>(&mut self, span: Span, word: &str, names: &[&str]) -> Option<T> {
+    pub(super) fn report_unknown_choice<T>(
+        &mut self,
+        span: Span,
+        word: &str,
+        names: &[&str],
+    ) -> Option<T> {
         let title = format!("unknown value {} of `{}`", quote_input(word), self.key);
-        self.add_error(span, title, format!("`{}` has no such value", self.key)).help =
-            suggest_valid_names(word, names);
+        self.add_error(span, title, format!("`{}` has no such value", self.key))
+            .help = suggest_valid_names(word, names);
         None
     }
 
-    pub(super) fn report_unknown_keys(&mut self, table: &DecodedTable, names: &[&str], header: &str) {
+    pub(super) fn report_unknown_keys(
+        &mut self,
+        table: &DecodedTable,
+        names: &[&str],
+        header: &str,
+    ) {
         for name in &table.unknown_keys {
             let help = self.suggest_key(name.get_ref(), names);
             let title = format!("unknown key {}", quote_input(name.get_ref()));
-            self.add_error(name.span(), title, format!("`{header}` has no such key")).help = help;
+            self.add_error(name.span(), title, format!("`{header}` has no such key"))
+                .help = help;
         }
     }
 
@@ -231,13 +326,17 @@ impl<'p> Decoder<'p> {
         }
         // The report contains at most `MAX_KEPT` errors, so further errors need no suggestion.
         if self.problems.len() < MAX_KEPT && find_similar_name(name, names).is_none() {
-            let keys = list_sections(self.protocols).into_iter().flat_map(|entry| entry.section.keys);
+            let keys = list_sections(self.protocols)
+                .into_iter()
+                .flat_map(|entry| entry.section.keys);
             let keys = keys.chain(list_schedulable_fault_kinds().flat_map(|kind| kind.keys));
             let all: Vec<&str> = keys.map(|key| key.name).collect();
             if let Some(near) = find_name_within_two_edits(name, &all)
                 && let Some(section) = self.describe_section_of_key(near)
             {
-                return Some(format!("did you mean `{near}`, which belongs to {section}?"));
+                return Some(format!(
+                    "did you mean `{near}`, which belongs to {section}?"
+                ));
             }
         }
         suggest_valid_names(name, names)
@@ -261,11 +360,22 @@ impl<'p> Decoder<'p> {
         let (key, message, table) = (problem.key, problem.message.as_str(), tables[0]);
         let tables = [&[table, &self.top], &tables[1..]].concat();
         let key_at = tables.iter().find_map(|table| table.keys.get(key)).cloned();
-        let value_at = |other| tables.iter().find_map(|table| table.values.get(other)).cloned();
-        let other = problem.against.and_then(|other| Some((other, value_at(other)?)));
+        let value_at = |other| {
+            tables
+                .iter()
+                .find_map(|table| table.values.get(other))
+                .cloned()
+        };
+        let other = problem
+            .against
+            .and_then(|other| Some((other, value_at(other)?)));
         let has_default = tables.iter().any(|table| table.settings.has_key(key));
         let (span, title, list) = match (key_at, &other) {
-            (Some(span), _) => (span, format!("conflicting value for `{key}`"), &mut self.problems),
+            (Some(span), _) => (
+                span,
+                format!("conflicting value for `{key}`"),
+                &mut self.problems,
+            ),
             (None, Some((other, span))) if has_default => {
                 let title = format!("`{other}` conflicts with the default of `{key}`");
                 self.add_error(span.clone(), title, message);
@@ -275,29 +385,46 @@ impl<'p> Decoder<'p> {
                 let title = format!("the default of `{key}` conflicts with other values");
                 (table.header.clone(), title, &mut self.missing)
             }
-            (None, _) => (table.header.clone(), format!("`{key}` is missing"), &mut self.missing),
+            (None, _) => (
+                table.header.clone(),
+                format!("`{key}` is missing"),
+                &mut self.missing,
+            ),
         };
         let related = other.and_then(|(other, span)| point_to_related_key(other, Some(&span)));
-        list.push(Diagnostic { related, ..Diagnostic::new(span, title, message) });
+        list.push(Diagnostic {
+            related,
+            ..Diagnostic::new(span, title, message)
+        });
     }
 
     fn decode_value(&mut self, kind: KeyKind, value: &Value<'_>) -> Option<SettingValue> {
         Some(match kind {
-            KeyKind::Duration { min, max } => SettingValue::Duration(self.decode_duration(value, min, max)?),
-            KeyKind::Count { min, max, .. } => SettingValue::Count(self.decode_count(value, min, max)?),
+            KeyKind::Duration { min, max } => {
+                SettingValue::Duration(self.decode_duration(value, min, max)?)
+            }
+            KeyKind::Count { min, max, .. } => {
+                SettingValue::Count(self.decode_count(value, min, max)?)
+            }
             KeyKind::NodesOfOptionalRole => {
                 SettingValue::Count(self.decode_count(value, 0, u64::from(MAX_NODES))?)
             }
-            KeyKind::NodesOfRole => SettingValue::Count(self.decode_count(value, 1, u64::from(MAX_NODES))?),
+            KeyKind::NodesOfRole => {
+                SettingValue::Count(self.decode_count(value, 1, u64::from(MAX_NODES))?)
+            }
             KeyKind::Probability => {
                 SettingValue::Probability(Probability::new(self.decode_float(value, 0.0, 1.0)?)?)
             }
             KeyKind::Float { min, max } => SettingValue::Float(self.decode_float(value, min, max)?),
             KeyKind::Bool => {
                 let flag = value.get_ref().as_bool();
-                SettingValue::Bool(flag.or_else(|| self.report_wrong_type(value, "`true` or `false`"))?)
+                SettingValue::Bool(
+                    flag.or_else(|| self.report_wrong_type(value, "`true` or `false`"))?,
+                )
             }
-            KeyKind::Text => SettingValue::Text(self.decode_text(value, "a text in quotes")?.to_owned()),
+            KeyKind::Text => {
+                SettingValue::Text(self.decode_text(value, "a text in quotes")?.to_owned())
+            }
             KeyKind::File => SettingValue::File(self.decode_file_reference(value)?),
             KeyKind::Places => SettingValue::Texts(self.decode_places(value)?),
             KeyKind::Contestants => SettingValue::Texts(self.decode_contestant_list(value)?),
@@ -323,13 +450,16 @@ impl<'p> Decoder<'p> {
             KeyKind::DurationOrLatency { min, .. } => {
                 let latency = self.decode_latency(value)?;
                 if latency.max_sample() < min {
-                    return self.report_unexpected_value(value, "a distribution with values above 0");
+                    return self
+                        .report_unexpected_value(value, "a distribution with values above 0");
                 }
                 SettingValue::Latency(latency)
             }
             KeyKind::Quota => SettingValue::Count(self.decode_node_count(value)?),
             KeyKind::Node => SettingValue::Nodes(vec![self.decode_node_id(value)?]),
-            KeyKind::Nodes => SettingValue::Nodes(self.decode_node_list(value, &mut BTreeSet::new())?),
+            KeyKind::Nodes => {
+                SettingValue::Nodes(self.decode_node_list(value, &mut BTreeSet::new())?)
+            }
             KeyKind::NodeGroups | KeyKind::OverlappingNodeGroups => {
                 SettingValue::NodeGroups(self.decode_node_groups(value, kind)?)
             }
@@ -337,12 +467,21 @@ impl<'p> Decoder<'p> {
             KeyKind::TargetPair => SettingValue::TargetPair(self.decode_fault_target_pair(value)?),
             KeyKind::ProtocolSettings => SettingValue::Table(self.decode_protocol_settings(value)?),
             KeyKind::MomentCondition => SettingValue::Moment(self.decode_critical_moment(value)?),
-            KeyKind::Moments(_) => SettingValue::Texts(self.decode_name_list(value, ScenarioItem::Moment)?),
+            KeyKind::Moments(_) => {
+                SettingValue::Texts(self.decode_name_list(value, ScenarioItem::Moment)?)
+            }
         })
     }
 
-    pub(super) fn decode_text<'v>(&mut self, value: &'v Value<'_>, expected: &str) -> Option<&'v str> {
-        value.get_ref().as_str().or_else(|| self.report_wrong_type(value, expected))
+    pub(super) fn decode_text<'v>(
+        &mut self,
+        value: &'v Value<'_>,
+        expected: &str,
+    ) -> Option<&'v str> {
+        value
+            .get_ref()
+            .as_str()
+            .or_else(|| self.report_wrong_type(value, expected))
     }
 
     pub(super) fn decode_duration(
@@ -351,13 +490,17 @@ impl<'p> Decoder<'p> {
         min: SimDuration,
         max: SimDuration,
     ) -> Option<SimDuration> {
-        let expected =
-            format!("a duration from {} to {}", format_duration_limit(min), format_duration_limit(max));
+        let expected = format!(
+            "a duration from {} to {}",
+            format_duration_limit(min),
+            format_duration_limit(max)
+        );
         let text = match value.get_ref() {
             DeValue::String(text) => text,
             DeValue::Integer(_) | DeValue::Float(_) => {
                 let help = "a duration is a text with a unit, such as \"150ms\" or \"2m 30s\"";
-                self.report_value_error("wrong type for", value, &expected).help = Some(help.to_owned());
+                self.report_value_error("wrong type for", value, &expected)
+                    .help = Some(help.to_owned());
                 return None;
             }
             _ => return self.report_wrong_type(value, &expected),
@@ -366,7 +509,11 @@ impl<'p> Decoder<'p> {
             Ok(duration) if (min..=max).contains(&duration) => Some(duration),
             Ok(_) => self.report_unexpected_value(value, &expected),
             Err(why) => {
-                self.add_error(value.span(), format!("`{}` is not a duration", self.key), why);
+                self.add_error(
+                    value.span(),
+                    format!("`{}` is not a duration", self.key),
+                    why,
+                );
                 None
             }
         }
@@ -377,7 +524,10 @@ impl<'p> Decoder<'p> {
             u64::MAX => format!("a whole number, {min} or more"),
             _ => format!("a whole number from {min} to {max}"),
         };
-        let integer = value.get_ref().as_integer().or_else(|| self.report_wrong_type(value, &expected))?;
+        let integer = value
+            .get_ref()
+            .as_integer()
+            .or_else(|| self.report_wrong_type(value, &expected))?;
         let count = integer_to_u64(integer).filter(|count| (min..=max).contains(count));
         count.or_else(|| self.report_unexpected_value(value, &expected))
     }
@@ -396,16 +546,22 @@ impl<'p> Decoder<'p> {
         let number = match value.get_ref() {
             DeValue::Integer(integer) => {
                 // An integer of more than 64 bits becomes infinity, which no key accepts.
-                i64::from_str_radix(integer.as_str(), integer.radix()).map_or(f64::INFINITY, |n| n as f64)
+                i64::from_str_radix(integer.as_str(), integer.radix())
+                    .map_or(f64::INFINITY, |n| n as f64)
             }
             DeValue::Float(float) => float.as_str().parse().unwrap_or(f64::INFINITY),
             _ => return self.report_wrong_type(value, expected),
         };
-        if is_valid(number) { Some(number) } else { self.report_unexpected_value(value, expected) }
+        if is_valid(number) {
+            Some(number)
+        } else {
+            self.report_unexpected_value(value, expected)
+        }
     }
 
     fn decode_seed(&mut self, value: &Value<'_>) -> Option<ForkedSeed> {
-        let expected = "a seed: a whole number from 0 to 18446744073709551615, or text such as \"0x2a\"";
+        let expected =
+            "a seed: a whole number from 0 to 18446744073709551615, or text such as \"0x2a\"";
         let seed = match value.get_ref() {
             DeValue::Integer(integer) => integer_to_u64(integer).map(|seed| Seed(seed).into()),
             DeValue::String(text) => match text.parse() {
@@ -422,43 +578,63 @@ impl<'p> Decoder<'p> {
         let file = self.read_referenced_file(value, name)?;
         let mut content = Digest::new();
         // The digest of a file does not depend on line endings.
-        file.text.lines().for_each(|line| content.write(line.as_bytes()));
-        Some(ReferencedFile { name: name.to_owned(), content })
+        file.text
+            .lines()
+            .for_each(|line| content.write(line.as_bytes()));
+        Some(ReferencedFile {
+            name: name.to_owned(),
+            content,
+        })
     }
 
-    pub(super) fn decode_and_check_name(&mut self, value: &Value<'_>, of: ScenarioItem) -> Option<String> {
+    pub(super) fn decode_and_check_name(
+        &mut self,
+        value: &Value<'_>,
+        of: ScenarioItem,
+    ) -> Option<String> {
         let name = self.decode_text(value, "a text in quotes")?;
-        self.check_name_is_known(value, name, of).then(|| name.to_owned())
+        self.check_name_is_known(value, name, of)
+            .then(|| name.to_owned())
     }
 
     fn decode_name_list(&mut self, value: &Value<'_>, of: ScenarioItem) -> Option<Vec<String>> {
         let DeValue::Array(array) = value.get_ref() else {
             // A list with a single name needs no brackets in `--set bugs=raft/vote-not-persisted`.
-            if value.get_ref().as_str().is_some() && self.sources.is_from_command_line(value.span().start) {
+            if value.get_ref().as_str().is_some()
+                && self.sources.is_from_command_line(value.span().start)
+            {
                 return self.decode_and_check_name(value, of).map(|name| vec![name]);
             }
             return self.report_wrong_type(value, "a list of texts");
         };
         let mut seen = BTreeSet::new();
         let names = array.iter().map(|element| match element.get_ref() {
-            DeValue::String(name) if !seen.insert(name) => self.report_duplicate(element, &quote_input(name)),
+            DeValue::String(name) if !seen.insert(name) => {
+                self.report_duplicate(element, &quote_input(name))
+            }
             _ => self.decode_and_check_name(element, of),
         });
         names.collect::<Vec<_>>().into_iter().collect()
     }
 
-    /// If the protocol is unknown, the decoder accepts all names of bugs, checks, messages and commands.
+    /// If the protocol is unknown, the decoder accepts all names of bugs, checks, messages and
+    /// commands.
     fn check_name_is_known(&mut self, value: &Value<'_>, name: &str, of: ScenarioItem) -> bool {
         let protocol = self.protocol.filter(|_| is_name_protocol_specific(of));
         if is_name_protocol_specific(of) && protocol.is_none() {
             return true;
         }
-        let valid_names = list_valid_names(of, protocol.map_or(self.protocols, std::slice::from_ref));
+        let valid_names =
+            list_valid_names(of, protocol.map_or(self.protocols, std::slice::from_ref));
         let mut word = name;
         if let (ScenarioItem::Command, Some(protocol)) = (of, protocol) {
             // An admin command consists of a name and node ids, such as `transfer 2`.
             word = name.split_whitespace().next().unwrap_or_default();
-            if let Some(spec) = protocol.admin_commands.iter().find(|spec| spec.name == word) {
+            if let Some(spec) = protocol
+                .admin_commands
+                .iter()
+                .find(|spec| spec.name == word)
+            {
                 return self.validate_admin_command(value.span(), name, spec);
             }
         } else if valid_names.contains(&name) {
@@ -475,18 +651,26 @@ impl<'p> Decoder<'p> {
             _ => None,
         };
         let list = || list.map(|list| format!("`atropos list {list}` prints all names"));
-        self.add_error(value.span(), format!("unknown {noun} {}", quote_input(name)), label).help =
-            suggest_valid_names(word, &valid_names).or_else(list);
+        self.add_error(
+            value.span(),
+            format!("unknown {noun} {}", quote_input(name)),
+            label,
+        )
+        .help = suggest_valid_names(word, &valid_names).or_else(list);
         false
     }
 
     fn decode_node_id(&mut self, value: &Value<'_>) -> Option<NodeId> {
         let expected = self.describe_valid_node_ids();
-        let integer = value.get_ref().as_integer().or_else(|| self.report_wrong_type(value, &expected))?;
+        let integer = value
+            .get_ref()
+            .as_integer()
+            .or_else(|| self.report_wrong_type(value, &expected))?;
         let node = integer_to_u64(integer).filter(|id| *id < u64::from(self.nodes));
         if node.is_none() {
             let related = point_to_related_key("nodes", self.top.values.get("nodes"));
-            self.report_value_error("invalid value for", value, &expected).related = related;
+            self.report_value_error("invalid value for", value, &expected)
+                .related = related;
         }
         node.map(|id| NodeId(id as u32))
     }
@@ -498,15 +682,21 @@ impl<'p> Decoder<'p> {
         }
     }
 
-    /// Reports an error if a node id is already in `seen`. A role or a place selects all of its nodes.
-    fn decode_node_list(&mut self, value: &Value<'_>, seen: &mut BTreeSet<NodeId>) -> Option<Vec<NodeId>> {
+    /// Reports an error if a node id is already in `seen`. A role or a place selects all of its
+    /// nodes.
+    fn decode_node_list(
+        &mut self,
+        value: &Value<'_>,
+        seen: &mut BTreeSet<NodeId>,
+    ) -> Option<Vec<NodeId>> {
         let elements = match value.get_ref() {
             DeValue::Array(array) => &array[..],
             DeValue::String(name) if name.contains(':') => std::slice::from_ref(value),
             _ => return self.report_wrong_type(value, "a list of node ids, such as [0, 1]"),
         };
         if elements.is_empty() {
-            return self.report_invalid_value(value, "expected node ids, found an empty list".to_owned());
+            return self
+                .report_invalid_value(value, "expected node ids, found an empty list".to_owned());
         }
         let nodes = elements.iter().map(|element| {
             let nodes = match element.get_ref().as_str() {
@@ -526,7 +716,8 @@ impl<'p> Decoder<'p> {
         match self.decode_fault_target(value)? {
             Target::Place { nodes, .. } => Some(nodes),
             Target::Role { nodes, target, .. } if *target == Target::All => Some(nodes),
-            _ => self.report_unexpected_value(value, "all nodes of the role, such as \"role:server\""),
+            _ => self
+                .report_unexpected_value(value, "all nodes of the role, such as \"role:server\""),
         }
     }
 
@@ -534,7 +725,9 @@ impl<'p> Decoder<'p> {
         let expected = "at least two groups of nodes, such as [[0, 1], [2, 3, 4]]";
         let groups = match value.get_ref() {
             DeValue::Array(groups) if groups.len() >= 2 => groups,
-            DeValue::Array(_) => return self.report_invalid_value(value, format!("expected {expected}")),
+            DeValue::Array(_) => {
+                return self.report_invalid_value(value, format!("expected {expected}"));
+            }
             _ => return self.report_wrong_type(value, expected),
         };
         let mut seen = BTreeSet::new();
@@ -547,7 +740,9 @@ impl<'p> Decoder<'p> {
 
     fn decode_node_count(&mut self, value: &Value<'_>) -> Option<u64> {
         match value.get_ref() {
-            DeValue::String(word) if word == "minority" => Some(u64::from(self.nodes.saturating_sub(1) / 2)),
+            DeValue::String(word) if word == "minority" => {
+                Some(u64::from(self.nodes.saturating_sub(1) / 2))
+            }
             DeValue::String(word) => self.report_unknown_choice(value.span(), word, &["minority"]),
             DeValue::Integer(_) => self.decode_count(value, 0, u64::from(MAX_NODES)),
             _ => self.report_wrong_type(value, "a number of nodes, or \"minority\""),
@@ -556,10 +751,16 @@ impl<'p> Decoder<'p> {
 
     /// The name of a node is `n1` in traces, but `1` in scenarios.
     fn report_unknown_target(&mut self, value: &Value<'_>, word: &str) -> Option<Target> {
-        let id = word.trim_start_matches('n').parse::<u32>().ok().filter(|id| *id < self.nodes);
+        let id = word
+            .trim_start_matches('n')
+            .parse::<u32>()
+            .ok()
+            .filter(|id| *id < self.nodes);
         self.report_unknown_choice::<Target>(value.span(), word, &Target::WORDS);
         if let (Some(id), Some(problem)) = (id, self.problems.last_mut()) {
-            problem.help = Some(format!("for the node {word}, write the number {id} without quotes"));
+            problem.help = Some(format!(
+                "for the node {word}, write the number {id} without quotes"
+            ));
         }
         None
     }
@@ -568,19 +769,26 @@ impl<'p> Decoder<'p> {
         let Some([one, other]) = value.get_ref().as_array().map(|pair| &pair[..]) else {
             return self.report_wrong_type(value, "two targets, such as [\"leader\", \"random\"]");
         };
-        let (one, other) = (self.decode_fault_target(one), self.decode_fault_target(other));
+        let (one, other) = (
+            self.decode_fault_target(one),
+            self.decode_fault_target(other),
+        );
         Some([one?, other?])
     }
 
     fn decode_fault_target(&mut self, value: &Value<'_>) -> Option<Target> {
         match value.get_ref() {
             DeValue::Integer(_) => Some(Target::Nodes(vec![self.decode_node_id(value)?])),
-            DeValue::Array(_) => Some(Target::Nodes(self.decode_node_list(value, &mut BTreeSet::new())?)),
+            DeValue::Array(_) => Some(Target::Nodes(
+                self.decode_node_list(value, &mut BTreeSet::new())?,
+            )),
             DeValue::Table(table) if table.len() == 1 && table.contains_key("random") => {
                 let count = table.get("random")?;
                 let integer = count.get_ref().as_integer();
-                let integer = integer.or_else(|| self.report_wrong_type(count, "a number of nodes"))?;
-                let random = integer_to_u64(integer).filter(|n| (1..=u64::from(self.nodes)).contains(n));
+                let integer =
+                    integer.or_else(|| self.report_wrong_type(count, "a number of nodes"))?;
+                let random =
+                    integer_to_u64(integer).filter(|n| (1..=u64::from(self.nodes)).contains(n));
                 let expected = format!("a number of nodes from 1 to {}", self.nodes);
                 let random = random.or_else(|| self.report_unexpected_value(count, &expected));
                 random.map(|random| Target::Some(random as u32))
@@ -588,11 +796,13 @@ impl<'p> Decoder<'p> {
             DeValue::String(word) => match word.split_once(':') {
                 Some(("role", name)) => self.decode_target_by_role(value, name),
                 Some((level, name)) => self.decode_target_by_place(value, level, name),
-                None => Target::parse_fault_target(word).or_else(|| self.report_unknown_target(value, word)),
+                None => Target::parse_fault_target(word)
+                    .or_else(|| self.report_unknown_target(value, word)),
             },
             _ => {
                 let valid_names = format_alternatives(&Target::WORDS);
-                let expected = format!("a node id, a list of them, {{ random = N }}, or {valid_names}");
+                let expected =
+                    format!("a node id, a list of them, {{ random = N }}, or {valid_names}");
                 self.report_wrong_type(value, &expected)
             }
         }
@@ -606,7 +816,10 @@ impl DecodedTable {
 }
 
 pub(crate) fn list_valid_names(of: ScenarioItem, protocols: &[ProtocolSpec]) -> Vec<&'static str> {
-    list_valid_names_with_docs(of, protocols).into_iter().map(|(name, _)| name).collect()
+    list_valid_names_with_docs(of, protocols)
+        .into_iter()
+        .map(|(name, _)| name)
+        .collect()
 }
 
 /// The JSON Schema omits empty descriptions.
@@ -617,22 +830,50 @@ pub(crate) fn list_valid_names_with_docs(
     let all = protocols.iter();
     match of {
         ScenarioItem::Protocol => all.map(|spec| (spec.name, spec.doc)).collect(),
-        ScenarioItem::Bug => all.flat_map(|spec| spec.bugs).map(|bug| (bug.name, bug.doc)).collect(),
-        ScenarioItem::Check => all.flat_map(list_protocol_checks).map(|spec| (spec.name, spec.doc)).collect(),
-        ScenarioItem::Message => all.flat_map(|spec| spec.message_kinds).map(|kind| (*kind, "")).collect(),
-        ScenarioItem::Command => all.flat_map(|spec| spec.admin_commands).map(|one| (one.name, "")).collect(),
+        ScenarioItem::Bug => all
+            .flat_map(|spec| spec.bugs)
+            .map(|bug| (bug.name, bug.doc))
+            .collect(),
+        ScenarioItem::Check => all
+            .flat_map(list_protocol_checks)
+            .map(|spec| (spec.name, spec.doc))
+            .collect(),
+        ScenarioItem::Message => all
+            .flat_map(|spec| spec.message_kinds)
+            .map(|kind| (*kind, ""))
+            .collect(),
+        ScenarioItem::Command => all
+            .flat_map(|spec| spec.admin_commands)
+            .map(|one| (one.name, ""))
+            .collect(),
         ScenarioItem::Moment => {
-            let moments = all.flat_map(ProtocolSpec::list_moments).chain([&Moment::FORK]);
+            let moments = all
+                .flat_map(ProtocolSpec::list_moments)
+                .chain([&Moment::FORK]);
             moments.map(|moment| (moment.name, moment.doc)).collect()
         }
-        ScenarioItem::Observation => OBSERVATIONS.iter().map(|seen| (seen.name, seen.doc)).collect(),
-        ScenarioItem::Fault => list_schedulable_fault_kinds().map(|kind| (kind.name, kind.doc)).collect(),
-        ScenarioItem::SwarmFault => list_random_fault_kinds().iter().map(|kind| (kind.name, "")).collect(),
+        ScenarioItem::Observation => OBSERVATIONS
+            .iter()
+            .map(|seen| (seen.name, seen.doc))
+            .collect(),
+        ScenarioItem::Fault => list_schedulable_fault_kinds()
+            .map(|kind| (kind.name, kind.doc))
+            .collect(),
+        ScenarioItem::SwarmFault => list_random_fault_kinds()
+            .iter()
+            .map(|kind| (kind.name, ""))
+            .collect(),
         ScenarioItem::Level => {
-            let doc = |name| ConsistencyPromise::from_name(name).map_or("", ConsistencyPromise::doc);
-            ConsistencyPromise::names().into_iter().map(|name| (name, doc(name))).collect()
+            let doc =
+                |name| ConsistencyPromise::from_name(name).map_or("", ConsistencyPromise::doc);
+            ConsistencyPromise::names()
+                .into_iter()
+                .map(|name| (name, doc(name)))
+                .collect()
         }
-        ScenarioItem::Measure => Measure::ALL.map(|measure| (measure.name(), measure.doc())).to_vec(),
+        ScenarioItem::Measure => Measure::ALL
+            .map(|measure| (measure.name(), measure.doc()))
+            .to_vec(),
     }
 }
 
@@ -642,7 +883,11 @@ pub(crate) fn is_name_protocol_specific(of: ScenarioItem) -> bool {
 }
 
 pub fn list_protocol_checks(protocol: &ProtocolSpec) -> impl Iterator<Item = CheckSpec> + use<> {
-    protocol.checks.iter().copied().chain(ConsistencyPromise::list_checks())
+    protocol
+        .checks
+        .iter()
+        .copied()
+        .chain(ConsistencyPromise::list_checks())
 }
 
 pub(super) fn integer_to_u64(integer: &DeInteger<'_>) -> Option<u64> {
@@ -652,7 +897,9 @@ pub(super) fn integer_to_u64(integer: &DeInteger<'_>) -> Option<u64> {
 pub(super) fn describe_value(value: &DeValue<'_>) -> String {
     match value {
         DeValue::String(text) => format!("the text {}", quote_input(text)),
-        DeValue::Integer(integer) => format!("the whole number {}", quote_input(&integer.to_string())),
+        DeValue::Integer(integer) => {
+            format!("the whole number {}", quote_input(&integer.to_string()))
+        }
         // A message such as "the fraction `nan`" would be wrong.
         DeValue::Float(float) if float.as_str().contains(['n', 'N']) => quote_input(float.as_str()),
         DeValue::Float(float) => format!("the fraction {}", quote_input(float.as_str())),
@@ -668,5 +915,7 @@ pub(super) fn decode_default_value(key: &Key) -> Option<SettingValue> {
     let mut decoder = Decoder::new(&root, &Reader::new(&[]), &sources);
     let value = DeValue::parse(key.default?).ok();
     let value = value.and_then(|value| decoder.decode_value(key.kind, &value));
-    Some(value.unwrap_or_else(|| panic!("the default of the key `{}` is not of its kind", key.name)))
+    Some(
+        value.unwrap_or_else(|| panic!("the default of the key `{}` is not of its kind", key.name)),
+    )
 }

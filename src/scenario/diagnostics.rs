@@ -25,20 +25,38 @@ pub struct Diagnostic {
 
 impl Diagnostic {
     pub fn new(span: Span, title: impl Into<String>, label: impl Into<String>) -> Self {
-        Diagnostic { span, title: title.into(), label: label.into(), related: None, help: None }
+        Diagnostic {
+            span,
+            title: title.into(),
+            label: label.into(),
+            related: None,
+            help: None,
+        }
     }
 
-    pub(super) fn unknown_name(span: Span, what: &str, name: &str, names: &[&str], label: &str) -> Self {
+    pub(super) fn unknown_name(
+        span: Span,
+        what: &str,
+        name: &str,
+        names: &[&str],
+        label: &str,
+    ) -> Self {
         let title = format!("unknown {what} {}", quote_input(name));
         Diagnostic::new(span, title, label).with_help(suggest_valid_names(name, names))
     }
 
     pub fn with_help(self, help: impl Into<Option<String>>) -> Self {
-        Diagnostic { help: help.into(), ..self }
+        Diagnostic {
+            help: help.into(),
+            ..self
+        }
     }
 
     pub(super) fn with_related_position(self, span: Span, label: impl Into<String>) -> Self {
-        Diagnostic { related: Some(Box::new((span, label.into()))), ..self }
+        Diagnostic {
+            related: Some(Box::new((span, label.into()))),
+            ..self
+        }
     }
 }
 
@@ -68,8 +86,13 @@ impl Diagnostics {
         list.sort_by_key(|problem| problem.span.start);
         let dropped_count = list.len().saturating_sub(MAX_KEPT);
         list.truncate(MAX_KEPT);
-        list.iter_mut().for_each(|problem| name_invisible_character(&sources, problem));
-        Diagnostics { sources, list, dropped_count }
+        list.iter_mut()
+            .for_each(|problem| name_invisible_character(&sources, problem));
+        Diagnostics {
+            sources,
+            list,
+            dropped_count,
+        }
     }
 
     pub fn as_slice(&self) -> &[Diagnostic] {
@@ -81,20 +104,38 @@ impl Diagnostics {
             let (file, number, start) = locate_line(&self.sources, problem.span.start);
             let at = floor_char_boundary(&file.text, problem.span.start - file.start);
             let column = file.text[start..at].chars().count() + 1;
-            let help = problem.help.iter().map(|help| format!("; {help}")).collect::<String>();
+            let help = problem
+                .help
+                .iter()
+                .map(|help| format!("; {help}"))
+                .collect::<String>();
             let message = format!("{}: {}{help}", problem.title, problem.label);
-            LocatedError { path: file.path.clone(), line: number, column, message }
+            LocatedError {
+                path: file.path.clone(),
+                line: number,
+                column,
+                message,
+            }
         };
         self.list.iter().map(problem).collect()
     }
 
     pub fn render(&self, color: bool) -> String {
-        let renderer = if color { Renderer::styled() } else { Renderer::plain() };
+        let renderer = if color {
+            Renderer::styled()
+        } else {
+            Renderer::plain()
+        };
         let shown = self.list.iter().take(MAX_RENDERED);
-        let mut out: String = shown.map(|error| self.render_diagnostic(&renderer, error) + "\n\n").collect();
+        let mut out: String = shown
+            .map(|error| self.render_diagnostic(&renderer, error) + "\n\n")
+            .collect();
         let omitted = self.list.len().saturating_sub(MAX_RENDERED) + self.dropped_count;
         if omitted > 0 {
-            out += &format!("… and {omitted} more problems in {}\n\n", self.sources.files[0].path);
+            out += &format!(
+                "… and {omitted} more problems in {}\n\n",
+                self.sources.files[0].path
+            );
         }
         out.truncate(out.trim_end().len());
         out + "\n"
@@ -102,7 +143,9 @@ impl Diagnostics {
 
     fn render_diagnostic(&self, renderer: &Renderer, problem: &Diagnostic) -> String {
         let primary = self.create_snippet(&problem.span, AnnotationKind::Primary, &problem.label);
-        let mut group = Level::ERROR.primary_title(problem.title.as_str()).element(primary);
+        let mut group = Level::ERROR
+            .primary_title(problem.title.as_str())
+            .element(primary);
         if let Some((span, label)) = problem.related.as_deref() {
             group = group.element(self.create_snippet(span, AnnotationKind::Context, label));
         }
@@ -116,14 +159,28 @@ impl Diagnostics {
     }
 
     /// The renderer receives only the line with the error, because rendering a long file is slow.
-    fn create_snippet<'a>(&'a self, span: &Span, kind: AnnotationKind, label: &'a str) -> Element<'a> {
+    fn create_snippet<'a>(
+        &'a self,
+        span: &Span,
+        kind: AnnotationKind,
+        label: &'a str,
+    ) -> Element<'a> {
         let (file, number, start) = locate_line(&self.sources, span.start);
-        let shown = file.text[start..].split(['\n', '\r']).next().unwrap_or_default();
+        let shown = file.text[start..]
+            .split(['\n', '\r'])
+            .next()
+            .unwrap_or_default();
         let in_file = |at: usize| floor_char_boundary(&file.text, at.saturating_sub(file.start));
         let from = in_file(span.start).saturating_sub(start).min(shown.len());
-        let to = in_file(span.end).saturating_sub(start).clamp(from, shown.len());
+        let to = in_file(span.end)
+            .saturating_sub(start)
+            .clamp(from, shown.len());
         let annotation = kind.span(from..to).label(label);
-        Snippet::source(shown).line_start(number).path(file.path.as_str()).annotation(annotation).into()
+        Snippet::source(shown)
+            .line_start(number)
+            .path(file.path.as_str())
+            .annotation(annotation)
+            .into()
     }
 }
 
@@ -136,37 +193,69 @@ impl fmt::Display for Diagnostics {
 impl std::error::Error for Diagnostics {}
 
 fn floor_char_boundary(text: &str, at: usize) -> usize {
-    (0..=at.min(text.len())).rev().find(|&at| text.is_char_boundary(at)).unwrap_or(0)
+    (0..=at.min(text.len()))
+        .rev()
+        .find(|&at| text.is_char_boundary(at))
+        .unwrap_or(0)
 }
 
 /// Returns the file, the line number, and the byte offset of the line in the file.
 fn locate_line(sources: &ScenarioFiles, at: usize) -> (&SourceFile, usize, usize) {
     let file = sources.file_at_offset(at);
     let before = &file.text.as_bytes()[..(at - file.start).min(file.text.len())];
-    let start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
+    let start = before
+        .iter()
+        .rposition(|byte| *byte == b'\n')
+        .map_or(0, |newline| newline + 1);
     let number = 1 + before.iter().filter(|byte| **byte == b'\n').count();
     (file, number, start)
 }
 
-/// Returns true for no-break spaces and zero-width characters, which programs insert into copied text.
+/// Returns true for no-break spaces and zero-width characters, which programs insert into copied
+/// text.
 pub(super) fn is_invisible(c: char) -> bool {
-    let has_no_width = matches!(c, '\u{ad}' | '\u{200b}'..='\u{200d}' | '\u{2060}' | '\u{feff}');
+    let has_no_width = matches!(
+        c,
+        '\u{ad}' | '\u{200b}'..='\u{200d}' | '\u{2060}' | '\u{feff}'
+    );
     has_no_width || (c.is_whitespace() && !c.is_ascii())
 }
 
 /// Without the name of an invisible character, the error would point to text that looks correct.
 fn name_invisible_character(sources: &ScenarioFiles, problem: &mut Diagnostic) {
-    let (at, length) = (problem.span.start, problem.span.len().clamp(1, MAX_NAME_LENGTH));
+    let (at, length) = (
+        problem.span.start,
+        problem.span.len().clamp(1, MAX_NAME_LENGTH),
+    );
     let file = sources.file_at_offset(at);
-    let source = file.text.get(at - file.start..).unwrap_or_default().chars().take(length);
+    let source = file
+        .text
+        .get(at - file.start..)
+        .unwrap_or_default()
+        .chars()
+        .take(length);
     // A file may begin with a byte order mark.
     let source = source.skip_while(|c| at == file.start && *c == '\u{feff}');
     let help = problem.help.iter().flat_map(|help| help.chars());
-    let Some(c) = source.chain(help).find(|c| is_invisible(*c)) else { return };
-    let names = [('\u{a0}', " no-break space"), ('\u{200b}', " zero-width space")];
-    let name = names.iter().find(|(other, _)| *other == c).map_or("", |(_, name)| name);
-    let help = problem.help.take().map_or_else(String::new, |help| help + "; ");
-    problem.help = Some(format!("{help}found the invisible character U+{:04X}{name}", u32::from(c)));
+    let Some(c) = source.chain(help).find(|c| is_invisible(*c)) else {
+        return;
+    };
+    let names = [
+        ('\u{a0}', " no-break space"),
+        ('\u{200b}', " zero-width space"),
+    ];
+    let name = names
+        .iter()
+        .find(|(other, _)| *other == c)
+        .map_or("", |(_, name)| name);
+    let help = problem
+        .help
+        .take()
+        .map_or_else(String::new, |help| help + "; ");
+    problem.help = Some(format!(
+        "{help}found the invisible character U+{:04X}{name}",
+        u32::from(c)
+    ));
 }
 
 const MAX_LISTED: usize = 12;
@@ -183,8 +272,13 @@ pub fn find_similar_name<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
     find_nearest_name(max_distance, word, names).or_else(|| {
         let is_part = (MIN_PART_LENGTH..=MAX_NAME_LENGTH).contains(&word.len());
         let word = word.to_lowercase();
-        let mut longer = names.iter().filter(|name| name.starts_with(&word) || name.ends_with(&word));
-        longer.next().filter(|_| is_part && longer.next().is_none()).copied()
+        let mut longer = names
+            .iter()
+            .filter(|name| name.starts_with(&word) || name.ends_with(&word));
+        longer
+            .next()
+            .filter(|_| is_part && longer.next().is_none())
+            .copied()
     })
 }
 
@@ -199,15 +293,21 @@ fn find_nearest_name<'a>(max_distance: usize, word: &str, names: &[&'a str]) -> 
     }
     let word = word.to_lowercase();
     let distance = |name: &str| strsim::damerau_levenshtein(&word, &name.to_lowercase());
-    let best = names.iter().map(|&name| (distance(name), name)).min_by_key(|(distance, _)| *distance);
-    best.filter(|(distance, _)| *distance <= max_distance).map(|(_, name)| name)
+    let best = names
+        .iter()
+        .map(|&name| (distance(name), name))
+        .min_by_key(|(distance, _)| *distance);
+    best.filter(|(distance, _)| *distance <= max_distance)
+        .map(|(_, name)| name)
 }
 
 pub(super) fn suggest_valid_names(word: &str, names: &[&str]) -> Option<String> {
     let guess = find_similar_name(word, names).map(|name| format!("did you mean `{name}`?"));
     let list = match names {
         [only] => Some(format!("the only one is `{only}`")),
-        [_, ..] if names.len() <= MAX_LISTED => Some(format!("expected {}", format_alternatives(names))),
+        [_, ..] if names.len() <= MAX_LISTED => {
+            Some(format!("expected {}", format_alternatives(names)))
+        }
         _ => None,
     };
     match (guess, list) {
@@ -234,8 +334,20 @@ mod tests {
 
     fn create_diagnostics(path: &str, text: &str, list: Vec<Diagnostic>) -> Diagnostics {
         let (path, text) = (path.to_owned(), text.to_owned());
-        let file = SourceFile { path, text, start: 0, extended_by: None, is_text: true };
-        Diagnostics::new(ScenarioFiles { files: vec![file], chain_error: None }, list)
+        let file = SourceFile {
+            path,
+            text,
+            start: 0,
+            extended_by: None,
+            is_text: true,
+        };
+        Diagnostics::new(
+            ScenarioFiles {
+                files: vec![file],
+                chain_error: None,
+            },
+            list,
+        )
     }
 
     fn create_example_diagnostics() -> Diagnostics {
@@ -253,7 +365,10 @@ mod tests {
     #[test]
     fn errors_have_lines_and_columns_in_file_order() {
         let problems = create_example_diagnostics().problems();
-        let places: Vec<_> = problems.iter().map(|problem| (problem.line, problem.column)).collect();
+        let places: Vec<_> = problems
+            .iter()
+            .map(|problem| (problem.line, problem.column))
+            .collect();
         assert_eq!(places, [(1, 1), (2, 6), (3, 8), (4, 3)]);
         assert_eq!(problems[1].message, "second: wrong; try `y`");
     }
@@ -270,16 +385,27 @@ mod tests {
   = help: try `y`
 ";
         assert!(text.contains(second), "{text}");
-        assert!(create_example_diagnostics().render(true).contains("\u{1b}["));
+        assert!(
+            create_example_diagnostics()
+                .render(true)
+                .contains("\u{1b}[")
+        );
     }
 
     #[test]
     fn invalid_span_is_clipped() {
-        let list = vec![Diagnostic::new(1..2, "a", "b"), Diagnostic::new(7..90, "a", "b")];
+        let list = vec![
+            Diagnostic::new(1..2, "a", "b"),
+            Diagnostic::new(7..90, "a", "b"),
+        ];
         let clipped = create_diagnostics("p", "é\n", list);
         assert!(clipped.render(false).contains("p:1:1"));
         assert_eq!(clipped.problems()[1].line, 2);
-        assert!(create_diagnostics("p", "", clipped.list).render(false).contains("error: a"));
+        assert!(
+            create_diagnostics("p", "", clipped.list)
+                .render(false)
+                .contains("error: a")
+        );
     }
 
     #[test]
@@ -294,7 +420,10 @@ mod tests {
     #[test]
     fn help_suggests_a_similar_name() {
         let text = suggest_valid_names("losss", &["latency", "loss"]);
-        assert_eq!(text.as_deref(), Some("did you mean `loss`? (expected one of `latency` or `loss`)"));
+        assert_eq!(
+            text.as_deref(),
+            Some("did you mean `loss`? (expected one of `latency` or `loss`)")
+        );
         assert_eq!(suggest_valid_names("x", &[]), None);
     }
 }

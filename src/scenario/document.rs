@@ -9,7 +9,9 @@ use super::decode::{DecodedTable, Decoder};
 use super::diagnostics::{find_name_within_two_edits, quote_input, suggest_valid_names};
 use super::protocol::list_tables_for_all_links;
 use super::topology::DecodedTopology;
-use super::{Diagnostic, Limits, Scenario, ScenarioSection, SettingsValidator, ValidationContext, sections};
+use super::{
+    Diagnostic, Limits, Scenario, ScenarioSection, SettingsValidator, ValidationContext, sections,
+};
 use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
 use crate::base::{ForkedSeed, SimDuration};
 use crate::clocks::{ClockConfig, SECTION as CLOCK};
@@ -34,7 +36,10 @@ impl<'p> Decoder<'p> {
         let duration = self.top.settings.duration("duration");
         let (placement, network) = (self.decode_topology(), self.decode_network());
         let disk_table = self.decode_section(&DISK, &[]);
-        let (clock, node) = (self.decode_clock_section(), self.decode_section(&sections::NODE, &[]));
+        let (clock, node) = (
+            self.decode_clock_section(),
+            self.decode_section(&sections::NODE, &[]),
+        );
         let disk = DiskConfig::from_settings(&disk_table.settings);
         let mut clients_table = self.decode_section(&CLIENTS, &[]);
         let context = ValidationContext {
@@ -42,17 +47,31 @@ impl<'p> Decoder<'p> {
             duration,
             network: network.config.as_ref(),
             disk: disk_table.is_valid.then_some(&disk),
-            service_time: node.settings.duration("service_time").filter(|_| node.is_valid),
+            service_time: node
+                .settings
+                .duration("service_time")
+                .filter(|_| node.is_valid),
             ..ValidationContext::default()
         };
         let clients = self.read_client_settings(&mut clients_table, &context);
         let links = list_tables_for_all_links(&network, nodes);
         let tables = [&links[..], &[&disk_table, &node, &placement.table]].concat();
         let own = self.decode_protocol_section(&context, &tables);
-        if let Some(problem) = clients.as_ref().and_then(|one| context.find_client_setting_conflict(one)) {
-            self.report_conflict(&problem, &[&[&clients_table, &network.table], &tables[..]].concat());
+        if let Some(problem) = clients
+            .as_ref()
+            .and_then(|one| context.find_client_setting_conflict(one))
+        {
+            self.report_conflict(
+                &problem,
+                &[&[&clients_table, &network.table], &tables[..]].concat(),
+            );
         }
-        let rest = [(DISK, &disk_table), (CLOCK, &clock), (sections::NODE, &node), (CLIENTS, &clients_table)];
+        let rest = [
+            (DISK, &disk_table),
+            (CLOCK, &clock),
+            (sections::NODE, &node),
+            (CLIENTS, &clients_table),
+        ];
         self.add_settings_of_required_sections(&network, &placement, rest, own.as_ref());
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
@@ -75,13 +94,20 @@ impl<'p> Decoder<'p> {
             records_injections: false,
             duration: duration?,
             nodes: nodes?,
-            role_starts: self.roles.iter().filter_map(|(_, nodes)| nodes.first().copied()).collect(),
+            role_starts: self
+                .roles
+                .iter()
+                .filter_map(|(_, nodes)| nodes.first().copied())
+                .collect(),
             bugs: self.top.settings.texts("bugs")?,
             network: network.config?,
             disk,
             clock: ClockConfig::from_settings(&clock.settings),
             clients: clients?,
-            service_time: node.settings.duration("service_time").unwrap_or(SimDuration::ZERO),
+            service_time: node
+                .settings
+                .duration("service_time")
+                .unwrap_or(SimDuration::ZERO),
             faults,
             triggers,
             swarm,
@@ -112,12 +138,17 @@ impl<'p> Decoder<'p> {
         let (root, protocols) = (self.root, self.protocols);
         let written = root.get("protocol").map(|value| value.get_ref().as_str());
         match written {
-            Some(name) => self.protocol = protocols.iter().find(|protocol| Some(protocol.name) == name),
+            Some(name) => {
+                self.protocol = protocols
+                    .iter()
+                    .find(|protocol| Some(protocol.name) == name)
+            }
             None => {
                 let names: Vec<&str> = protocols.iter().map(|protocol| protocol.name).collect();
                 let label = "expected `protocol = \"…\"` in this file";
                 let problem = Diagnostic::new(0..0, "no protocol", label);
-                self.missing.push(problem.with_help(suggest_valid_names("", &names)));
+                self.missing
+                    .push(problem.with_help(suggest_valid_names("", &names)));
             }
         }
         let mut top = self.decode_table(sections::TOP.keys, root, &[]);
@@ -125,7 +156,10 @@ impl<'p> Decoder<'p> {
             self.protocols = std::slice::from_ref(protocol);
             self.decode_roles(protocol, &mut top);
         }
-        self.nodes = top.settings.count("nodes").map_or(sections::MAX_NODES, |nodes| nodes as u32);
+        self.nodes = top
+            .settings
+            .count("nodes")
+            .map_or(sections::MAX_NODES, |nodes| nodes as u32);
         self.report_unknown_top_level_names(&top, written.flatten());
         top
     }
@@ -133,7 +167,9 @@ impl<'p> Decoder<'p> {
     fn report_unknown_top_level_names(&mut self, top: &DecodedTable, protocol: Option<&str>) {
         let all = sections::list_sections(self.protocols);
         let names = all.iter().map(|entry| entry.section.name);
-        let sections: Vec<&str> = names.filter(|name| !name.is_empty() && !name.contains('.')).collect();
+        let sections: Vec<&str> = names
+            .filter(|name| !name.is_empty() && !name.contains('.'))
+            .collect();
         let keys: Vec<&str> = sections::TOP.keys.iter().map(|key| key.name).collect();
         for key in &top.unknown_keys {
             let name = key.get_ref().as_str();
@@ -142,19 +178,29 @@ impl<'p> Decoder<'p> {
                 continue;
             }
             let is_section = match self.root.get(name).map(toml::Spanned::get_ref) {
-                Some(DeValue::Array(array)) => array.iter().any(|element| element.get_ref().is_table()),
+                Some(DeValue::Array(array)) => {
+                    array.iter().any(|element| element.get_ref().is_table())
+                }
                 value => value.is_some_and(DeValue::is_table),
             };
             let what = if is_section { "section" } else { "key" };
             let help = match is_section {
-                true => suggest_nested_section(name, &all).or_else(|| suggest_valid_names(name, &sections)),
+                true => suggest_nested_section(name, &all)
+                    .or_else(|| suggest_valid_names(name, &sections)),
                 false => self.suggest_key(name, &keys),
             };
             let label = match self.protocol {
-                Some(spec) if is_section => format!("a scenario of `{}` has no such section", spec.name),
+                Some(spec) if is_section => {
+                    format!("a scenario of `{}` has no such section", spec.name)
+                }
                 _ => format!("no such {what} at the top of a scenario"),
             };
-            self.add_error(key.span(), format!("unknown {what} {}", quote_input(name)), label).help = help;
+            self.add_error(
+                key.span(),
+                format!("unknown {what} {}", quote_input(name)),
+                label,
+            )
+            .help = help;
         }
     }
 
@@ -167,7 +213,11 @@ impl<'p> Decoder<'p> {
             topology: self.topology.clone(),
             ..NetworkConfig::from_settings(&table.settings, &settings)
         });
-        DecodedNetwork { config, table, links }
+        DecodedNetwork {
+            config,
+            table,
+            links,
+        }
     }
 
     fn add_settings_of_required_sections(
@@ -189,22 +239,31 @@ impl<'p> Decoder<'p> {
         for route in &placement.routes {
             self.add_section_settings("[[topology.route]]", route.settings.clone());
         }
-        for (section, table) in
-            rest.into_iter().chain(self.protocol.map(|protocol| protocol.section).zip(own))
+        for (section, table) in rest
+            .into_iter()
+            .chain(self.protocol.map(|protocol| protocol.section).zip(own))
         {
             self.add_section_settings(format!("[{}]", section.name), table.settings.clone());
         }
     }
 
-    /// The settings contain `max_drift` under its older name, so the fingerprint does not depend on the name.
+    /// The settings contain `max_drift` under its older name, so the fingerprint does not depend on
+    /// the name.
     fn decode_clock_section(&mut self) -> DecodedTable {
         let mut clock = self.decode_section(&CLOCK, &[]);
-        let Some(limit) = clock.settings.count("max_drift") else { return clock };
+        let Some(limit) = clock.settings.count("max_drift") else {
+            return clock;
+        };
         clock.settings.remove_setting("max_drift");
-        let other_limit = clock.settings.count("drift_most").filter(|other| *other != limit);
+        let other_limit = clock
+            .settings
+            .count("drift_most")
+            .filter(|other| *other != limit);
         let [new, old] = ["max_drift", "drift_most"].map(|key| clock.value_span(key));
         if other_limit.is_none() || self.sources.takes_precedence(&new, &old) {
-            clock.settings.insert_setting("drift_most", SettingValue::Count(limit));
+            clock
+                .settings
+                .insert_setting("drift_most", SettingValue::Count(limit));
         } else if !self.sources.takes_precedence(&old, &new) {
             let problem = KeyProblem::new("drift_most", "this is the older name of `max_drift`");
             self.report_conflict(&problem.conflicting_with("max_drift"), &[&clock]);
@@ -217,15 +276,23 @@ impl<'p> Decoder<'p> {
         table: &mut DecodedTable,
         context: &ValidationContext<'_>,
     ) -> Option<WorkloadConfig> {
-        let config = table.is_valid.then(|| WorkloadConfig::from_settings(&table.settings))?;
-        let mut config = config.map_err(|problem| self.report_conflict(&problem, &[table])).ok()?;
+        let config = table
+            .is_valid
+            .then(|| WorkloadConfig::from_settings(&table.settings))?;
+        let mut config = config
+            .map_err(|problem| self.report_conflict(&problem, &[table]))
+            .ok()?;
         // The client timeout of a preset can be too short for the latency of the scenario.
         while self.is_set_by_preset(table, "timeout")
             && config.timeout < SimDuration::from_secs(1_000)
-            && context.find_client_setting_conflict(&config).is_some_and(|problem| problem.key == "timeout")
+            && context
+                .find_client_setting_conflict(&config)
+                .is_some_and(|problem| problem.key == "timeout")
         {
             config.timeout = config.timeout * 2;
-            table.settings.insert_setting("timeout", SettingValue::Duration(config.timeout));
+            table
+                .settings
+                .insert_setting("timeout", SettingValue::Duration(config.timeout));
         }
         Some(config.set_nearest_nodes(self.topology.as_deref(), context.nodes.unwrap_or_default()))
     }
@@ -247,14 +314,17 @@ impl<'p> Decoder<'p> {
         let mut problems = (protocol.validate)(&own.settings, context);
         problems.retain(|problem| {
             let at = own.keys.get(problem.key).filter(|_| problem.has_no_effect);
-            let is_in_base = at.is_some_and(|at| self.sources.file_at_offset(at.start).extended_by.is_some());
+            let is_in_base =
+                at.is_some_and(|at| self.sources.file_at_offset(at.start).extended_by.is_some());
             if is_in_base {
                 own.settings.remove_setting(problem.key);
             }
             !is_in_base
         });
         let tables = [&[&own], tables].concat();
-        problems.iter().for_each(|problem| self.report_conflict(problem, &tables));
+        problems
+            .iter()
+            .for_each(|problem| self.report_conflict(problem, &tables));
         problems.is_empty().then_some(own)
     }
 
@@ -265,8 +335,15 @@ impl<'p> Decoder<'p> {
 
     fn check_random_faults_are_tolerated(&mut self, network: &DecodedNetwork, disk: &DecodedTable) {
         for table in network.links.iter().chain([&network.table, disk]) {
-            for kind in KINDS.iter().filter(|kind| kind.probability.is_some()).map(|kind| kind.name) {
-                let is_enabled = table.settings.probability(kind).is_some_and(|chance| !chance.is_zero());
+            for kind in KINDS
+                .iter()
+                .filter(|kind| kind.probability.is_some())
+                .map(|kind| kind.name)
+            {
+                let is_enabled = table
+                    .settings
+                    .probability(kind)
+                    .is_some_and(|chance| !chance.is_zero());
                 if let (true, Some(span)) = (is_enabled, table.values.get(kind)) {
                     self.check_fault_is_tolerated(kind, span.clone());
                 }
@@ -276,8 +353,14 @@ impl<'p> Decoder<'p> {
 
     fn require_bandwidth_for_buffer(&mut self, network: &DecodedNetwork) {
         let tables = || [&network.table].into_iter().chain(&network.links);
-        let faults = self.root.get("faults").and_then(|faults| faults.get_ref().as_array());
-        let mut faults = faults.into_iter().flatten().filter_map(|fault| fault.get_ref().get("bandwidth"));
+        let faults = self
+            .root
+            .get("faults")
+            .and_then(|faults| faults.get_ref().as_array());
+        let mut faults = faults
+            .into_iter()
+            .flatten()
+            .filter_map(|fault| fault.get_ref().get("bandwidth"));
         if faults.next().is_some() || tables().any(|table| table.keys.contains_key("bandwidth")) {
             return;
         }
@@ -291,7 +374,12 @@ impl<'p> Decoder<'p> {
 /// Suggests `[[network.link]]` for `[link]`.
 fn suggest_nested_section(name: &str, sections: &[ScenarioSection]) -> Option<String> {
     let inner_name = |entry: &ScenarioSection| Some(entry.section.name.rsplit_once('.')?.1);
-    let near = find_name_within_two_edits(name, &sections.iter().filter_map(inner_name).collect::<Vec<_>>())?;
-    let entry = sections.iter().find(|entry| inner_name(entry) == Some(near))?;
+    let near = find_name_within_two_edits(
+        name,
+        &sections.iter().filter_map(inner_name).collect::<Vec<_>>(),
+    )?;
+    let entry = sections
+        .iter()
+        .find(|entry| inner_name(entry) == Some(near))?;
     Some(format!("did you mean `{}`?", entry.header()))
 }

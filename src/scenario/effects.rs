@@ -7,7 +7,13 @@ use crate::base::keys::{AdminCommand, KeyProblem};
 use crate::faults::Action;
 
 /// The faults after which a node starts again.
-pub(super) const CRASHES: [&str; 5] = ["crash", "crash_loop", "rolling_restart", "replace", "restart"];
+pub(super) const CRASHES: [&str; 5] = [
+    "crash",
+    "crash_loop",
+    "rolling_restart",
+    "replace",
+    "restart",
+];
 
 /// The valid scenario for which the reader collects warnings.
 #[derive(Clone, Copy, Debug)]
@@ -19,9 +25,9 @@ pub struct EffectScope<'a> {
 
 /// Collects the settings that cannot have an effect in a scenario.
 ///
-/// A *setting* is a key of the protocol (`lease`), a key of another section (`clients.balance`), or a planted bug
-/// (`lock/forgets-owner`). The reader warns if the scenario contains such a setting, and the same reason holds on
-/// all nodes and for all values that swarm testing can choose.
+/// A *setting* is a key of the protocol (`lease`), a key of another section (`clients.balance`), or
+/// a planted bug (`lock/forgets-owner`). The reader warns if the scenario contains such a setting,
+/// and the same reason holds on all nodes and for all values that swarm testing can choose.
 #[derive(Debug)]
 pub struct Effects<'a> {
     scope: EffectScope<'a>,
@@ -29,8 +35,8 @@ pub struct Effects<'a> {
 }
 
 impl ValidationContext<'_> {
-    /// Declares when settings have an effect. The validation of a protocol must return the result, which never
-    /// causes an error.
+    /// Declares when settings have an effect. The validation of a protocol must return the result,
+    /// which never causes an error.
     ///
     /// ```
     /// use atropos::base::keys::{KeyProblem, Settings};
@@ -45,8 +51,13 @@ impl ValidationContext<'_> {
     /// }
     /// ```
     pub fn declare_effects(&self, declare: impl FnOnce(&mut Effects<'_>)) -> Vec<KeyProblem> {
-        let Some(scope) = self.effects else { return Vec::new() };
-        let mut effects = Effects { scope, problems: Vec::new() };
+        let Some(scope) = self.effects else {
+            return Vec::new();
+        };
+        let mut effects = Effects {
+            scope,
+            problems: Vec::new(),
+        };
         declare(&mut effects);
         effects.problems
     }
@@ -58,7 +69,8 @@ impl<'a> Effects<'a> {
         self.scope.scenario
     }
 
-    /// `settings` have an effect only if `is_met`. `otherwise` completes the sentence "`KEY` has no effect: …".
+    /// `settings` have an effect only if `is_met`. `otherwise` completes the sentence "`KEY` has no
+    /// effect: …".
     pub fn require(
         &mut self,
         is_met: bool,
@@ -69,14 +81,16 @@ impl<'a> Effects<'a> {
             return;
         }
         for setting in settings {
-            self.problems.push(KeyProblem::new(setting.into(), otherwise).mark_unused_setting());
+            self.problems
+                .push(KeyProblem::new(setting.into(), otherwise).mark_unused_setting());
         }
     }
 
     /// `settings` have an effect only if clients read.
     pub fn require_reads(&mut self, settings: impl IntoIterator<Item = impl Into<&'static str>>) {
         let Scenario { clients, swarm, .. } = self.scenario();
-        let may_read = clients.mix.reads > 0 || clients.readers > 0 || clients.reads_back || swarm.is_some();
+        let may_read =
+            clients.mix.reads > 0 || clients.readers > 0 || clients.reads_back || swarm.is_some();
         self.require(may_read, "clients send no reads", settings);
     }
 
@@ -92,7 +106,11 @@ impl<'a> Effects<'a> {
 
     /// `settings` have an effect only if a node crashes or starts again.
     pub fn require_crash(&mut self, settings: impl IntoIterator<Item = impl Into<&'static str>>) {
-        self.require(self.may_crash(), "no node crashes: add a fault such as `crash`", settings);
+        self.require(
+            self.may_crash(),
+            "no node crashes: add a fault such as `crash`",
+            settings,
+        );
     }
 
     /// The planted `bugs` omit a disk write, which only a crash can reveal.
@@ -100,7 +118,8 @@ impl<'a> Effects<'a> {
         &mut self,
         bugs: impl IntoIterator<Item = impl Into<&'static str>>,
     ) {
-        let otherwise = "no node crashes, so it only saves a disk write: add a fault such as `crash`";
+        let otherwise =
+            "no node crashes, so it only saves a disk write: add a fault such as `crash`";
         self.require(self.may_crash(), otherwise, bugs);
     }
 
@@ -110,7 +129,10 @@ impl<'a> Effects<'a> {
         names: &[&str],
         settings: impl IntoIterator<Item = impl Into<&'static str>>,
     ) {
-        let otherwise = format!("no fault sends the admin command {}", list_alternatives(names));
+        let otherwise = format!(
+            "no fault sends the admin command {}",
+            list_alternatives(names)
+        );
         self.require(self.may_send(names), &otherwise, settings);
     }
 
@@ -122,12 +144,20 @@ impl<'a> Effects<'a> {
     ) {
         let changes = commands.iter().filter(|command| command.changes_members);
         let names: Vec<&str> = changes.map(|command| command.name).collect();
-        self.require(self.may_send(&names), "no admin command changes the members", settings);
+        self.require(
+            self.may_send(&names),
+            "no admin command changes the members",
+            settings,
+        );
     }
 
     /// `clients.balance` has an effect only if more than one node can serve an operation.
     pub fn require_choice_of_node(&mut self, has_choice: bool, otherwise: &str) {
-        self.require(has_choice, otherwise, ["clients.balance", "clients.balance_decay"]);
+        self.require(
+            has_choice,
+            otherwise,
+            ["clients.balance", "clients.balance_decay"],
+        );
     }
 
     /// `disk.bit_rot` has an effect only if the protocol tolerates a damaged disk.
@@ -139,8 +169,9 @@ impl<'a> Effects<'a> {
     /// The protocol ignores `keys` in `[[node_settings]]`.
     pub fn apply_to_cluster(&mut self, keys: impl IntoIterator<Item = &'static str>) {
         let section = &self.scenario().protocol;
-        let otherwise =
-            format!("it applies to the whole cluster, and is ignored here: set it in `[{section}]`");
+        let otherwise = format!(
+            "it applies to the whole cluster, and is ignored here: set it in `[{section}]`"
+        );
         self.require(self.scope.table.is_none(), &otherwise, keys);
     }
 
@@ -152,34 +183,57 @@ impl<'a> Effects<'a> {
         keys: impl IntoIterator<Item = &'static str>,
     ) {
         let nodes = self.scope.table.map_or(&[][..], |table| &table.nodes);
-        let selects_role = nodes.is_empty() || ids.into_iter().any(|id| nodes.contains(&NodeId(id)));
-        self.require(selects_role, &format!("only {role} read it, and this table selects none"), keys);
+        let selects_role =
+            nodes.is_empty() || ids.into_iter().any(|id| nodes.contains(&NodeId(id)));
+        self.require(
+            selects_role,
+            &format!("only {role} read it, and this table selects none"),
+            keys,
+        );
     }
 
     /// The protocol reads `keys` only at the start of the run.
     pub fn apply_at_start(&mut self, keys: impl IntoIterator<Item = &'static str>) {
-        let is_at_start = self.scope.table.is_none_or(|table| table.since.as_ns() == 0);
-        self.require(is_at_start, "it is read only at the start of the run: remove `since`", keys);
+        let is_at_start = self
+            .scope
+            .table
+            .is_none_or(|table| table.since.as_ns() == 0);
+        self.require(
+            is_at_start,
+            "it is read only at the start of the run: remove `since`",
+            keys,
+        );
     }
 
     /// Returns true if some seed can have a fault of one of the `kinds`.
     pub fn may_inject(&self, kinds: &[&str]) -> bool {
-        let Scenario { faults, swarm, disk, .. } = self.scenario();
+        let Scenario {
+            faults,
+            swarm,
+            disk,
+            ..
+        } = self.scenario();
         let of_disk = [("fail_sync", disk.fail_sync), ("bit_rot", disk.bit_rot)];
 
         let scheduled = faults.iter().map(|fault| fault.action.kind());
         let by_swarm = swarm.iter().flat_map(|swarm| swarm.kinds.iter().copied());
-        let by_chance = of_disk.into_iter().filter(|(_, chance)| !chance.is_zero()).map(|(kind, _)| kind);
-        scheduled.chain(by_swarm).chain(by_chance).any(|kind| kinds.contains(&kind))
+        let by_chance = of_disk
+            .into_iter()
+            .filter(|(_, chance)| !chance.is_zero())
+            .map(|(kind, _)| kind);
+        scheduled
+            .chain(by_swarm)
+            .chain(by_chance)
+            .any(|kind| kinds.contains(&kind))
     }
 
     /// Returns true if a node can crash or start again in some seed.
     pub fn may_crash(&self) -> bool {
-        // The end of all faults crashes the nodes outside the core, and restarts nodes after a disk error.
-        let at_healing =
-            self.scenario().liveness.healing.is_some_and(|healing| {
-                !healing.core.is_zero() || self.may_inject(&["fail_sync", "full_disk"])
-            });
+        // The end of all faults crashes the nodes outside the core, and restarts nodes after a disk
+        // error.
+        let at_healing = self.scenario().liveness.healing.is_some_and(|healing| {
+            !healing.core.is_zero() || self.may_inject(&["fail_sync", "full_disk"])
+        });
         at_healing || self.may_inject(&CRASHES)
     }
 
@@ -187,15 +241,21 @@ impl<'a> Effects<'a> {
     pub fn may_send(&self, names: &[&str]) -> bool {
         let Scenario { faults, swarm, .. } = self.scenario();
         let is_scheduled = faults.iter().any(|fault| match &fault.action {
-            Action::Admin { command, .. } => {
-                command.split_whitespace().next().is_some_and(|name| names.contains(&name))
-            }
+            Action::Admin { command, .. } => command
+                .split_whitespace()
+                .next()
+                .is_some_and(|name| names.contains(&name)),
             _ => false,
         });
-        is_scheduled || swarm.as_ref().is_some_and(|swarm| swarm.kinds.contains(&"admin"))
+        is_scheduled
+            || swarm
+                .as_ref()
+                .is_some_and(|swarm| swarm.kinds.contains(&"admin"))
     }
 }
 
 fn list_alternatives(names: &[&str]) -> String {
-    format_alternatives(names).trim_start_matches("one of ").to_owned()
+    format_alternatives(names)
+        .trim_start_matches("one of ")
+        .to_owned()
 }

@@ -1,4 +1,5 @@
-//! Declares and decodes the section `[expect]`: the expected verdict, and events that must occur in a sweep.
+//! Declares and decodes the section `[expect]`: the expected verdict, and events that must occur in
+//! a sweep.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -28,19 +29,20 @@ settings! {
     #[derive(Clone, PartialEq, Debug)]
     #[non_exhaustive]
     pub struct ExpectationSettings {
-        /// Expected verdict of every run. If `check` is set, the verdict applies only to that check.
+        /// Expected verdict of every run. If `check` is set, the verdict applies only to that
+        /// check.
         pub verdict: Option<String> = None, KeyKind::Choice(&VERDICTS);
         /// Verdict, fault or other event that must occur in at least one run of a sweep.
         pub sometimes: Option<String> = None, KeyKind::Name(ScenarioItem::Observation);
         /// Nodes on which the event in `sometimes` must occur, such as "leader", [0, 1] or
-        /// "zone:eu-west-1/a". Only the events `crashes` and `pauses` accept a target. By default, the event
-        /// can occur on any node.
+        /// "zone:eu-west-1/a". Only the events `crashes` and `pauses` accept a target. By default,
+        /// the event can occur on any node.
         pub target: Option<Target> = None, KeyKind::Target;
-        /// Name of the check that must have the expected verdict. By default, the overall verdict of the
-        /// run must be as expected.
+        /// Name of the check that must have the expected verdict. By default, the overall verdict
+        /// of the run must be as expected.
         pub check: Option<String> = None, KeyKind::Name(ScenarioItem::Check);
-        /// Names of the contestants to which this `[[expect]]` table applies. By default, the table applies
-        /// to all contestants.
+        /// Names of the contestants to which this `[[expect]]` table applies. By default, the table
+        /// applies to all contestants.
         pub contestants: Option<Vec<String>> = None, KeyKind::Contestants;
     }
     pub fn from_settings(settings: &Settings) -> Self;
@@ -89,16 +91,40 @@ pub struct ExpectedEvent {
 
 pub static OBSERVATIONS: LazyLock<Vec<ExpectedEvent>> = LazyLock::new(|| {
     let mut observations = vec![
-        ExpectedEvent { name: "valid", doc: "The verdict of the run, or of its `check`, is `valid`." },
-        ExpectedEvent { name: "invalid", doc: "The verdict of the run, or of its `check`, is `invalid`." },
-        ExpectedEvent { name: "unknown", doc: "The verdict of the run, or of its `check`, is `unknown`." },
-        ExpectedEvent { name: "leader_change", doc: "More than one term had a leader." },
-        ExpectedEvent { name: "ok", doc: "An operation succeeded." },
-        ExpectedEvent { name: "fail", doc: "An operation failed without an effect." },
-        ExpectedEvent { name: "info", doc: "The outcome of an operation is unknown." },
+        ExpectedEvent {
+            name: "valid",
+            doc: "The verdict of the run, or of its `check`, is `valid`.",
+        },
+        ExpectedEvent {
+            name: "invalid",
+            doc: "The verdict of the run, or of its `check`, is `invalid`.",
+        },
+        ExpectedEvent {
+            name: "unknown",
+            doc: "The verdict of the run, or of its `check`, is `unknown`.",
+        },
+        ExpectedEvent {
+            name: "leader_change",
+            doc: "More than one term had a leader.",
+        },
+        ExpectedEvent {
+            name: "ok",
+            doc: "An operation succeeded.",
+        },
+        ExpectedEvent {
+            name: "fail",
+            doc: "An operation failed without an effect.",
+        },
+        ExpectedEvent {
+            name: "info",
+            doc: "The outcome of an operation is unknown.",
+        },
     ];
     for counter in COUNTERS.iter().filter(|counter| counter.is_fault) {
-        observations.extend(counter.names.iter().map(|name| ExpectedEvent { name, doc: counter.doc }));
+        observations.extend(counter.names.iter().map(|name| ExpectedEvent {
+            name,
+            doc: counter.doc,
+        }));
     }
     observations
 });
@@ -114,20 +140,35 @@ impl Decoder<'_> {
             Some(DeValue::Array(_)) => self.decode_repeated_section(section),
             Some(_) => vec![self.decode_section(section, &[])],
         };
-        let header = if tables.len() == 1 { "[expect]" } else { "[[expect]]" };
+        let header = if tables.len() == 1 {
+            "[expect]"
+        } else {
+            "[[expect]]"
+        };
         if let Some(name) = self.contestant.take() {
-            tables.retain(|table| table.settings.texts("contestants").is_none_or(|all| all.contains(&name)));
+            tables.retain(|table| {
+                table
+                    .settings
+                    .texts("contestants")
+                    .is_none_or(|all| all.contains(&name))
+            });
         }
         let (mut expect, mut sometimes) = (None, Vec::new());
         for table in tables.iter().filter(|table| table.is_valid) {
             self.add_section_settings(header, table.settings.clone());
-            let ExpectationSettings { verdict, sometimes: sight, target, check, .. } =
-                ExpectationSettings::from_settings(&table.settings);
+            let ExpectationSettings {
+                verdict,
+                sometimes: sight,
+                target,
+                check,
+                ..
+            } = ExpectationSettings::from_settings(&table.settings);
             self.report_disabled_check(table, levels);
             let at = |key: &str| table.keys[key].clone();
             match (verdict, sight) {
                 (Some(_), None) if target.is_some() => {
-                    let label = "a verdict applies to whole runs; only `sometimes` accepts a target";
+                    let label =
+                        "a verdict applies to whole runs; only `sometimes` accepts a target";
                     self.add_error(at("target"), "`target` conflicts with `verdict`", label);
                 }
                 (Some(verdict), None) if expect.is_none() => {
@@ -139,7 +180,11 @@ impl Decoder<'_> {
                 }
                 (Some(_), Some(_)) => {
                     let label = "expected two `[[expect]]` tables, one for each key";
-                    self.add_error(at("sometimes"), "`verdict` and `sometimes` are in the same table", label);
+                    self.add_error(
+                        at("sometimes"),
+                        "`verdict` and `sometimes` are in the same table",
+                        label,
+                    );
                 }
                 (None, Some(sight)) => {
                     if check.is_some() && !VERDICTS.contains(&sight.as_str()) {
@@ -149,11 +194,16 @@ impl Decoder<'_> {
                     if let Some(target) = &target {
                         self.report_invalid_event_target(&sight, target, table);
                     }
-                    sometimes.push(RequiredEvent { sight, check, target });
+                    sometimes.push(RequiredEvent {
+                        sight,
+                        check,
+                        target,
+                    });
                 }
                 (None, None) => {
                     let label = "`[expect]` needs `verdict` or `sometimes`";
-                    let problem = Diagnostic::new(table.header.clone(), "the expectation is empty", label);
+                    let problem =
+                        Diagnostic::new(table.header.clone(), "the expectation is empty", label);
                     self.missing.push(problem);
                 }
             }
@@ -175,31 +225,55 @@ impl Decoder<'_> {
         if !RequiredEvent::WITH_TARGET.contains(&sight) {
             let names = format_alternatives(&RequiredEvent::WITH_TARGET);
             let label = format!("with a target, expected {names}, found `{sight}`");
-            self.add_error(table.keys["target"].clone(), "`target` conflicts with `sometimes`", label);
+            self.add_error(
+                table.keys["target"].clone(),
+                "`target` conflicts with `sometimes`",
+                label,
+            );
         } else if is_random {
             let label = "expected \"leader\", \"follower\", node ids, a place or a role";
-            self.add_error(table.value_span("target"), "this target does not select specific nodes", label);
+            self.add_error(
+                table.value_span("target"),
+                "this target does not select specific nodes",
+                label,
+            );
         }
     }
 
     fn report_disabled_check(&mut self, table: &DecodedTable, levels: &[ConsistencyPromise]) {
-        let Some(check) = table.settings.text("check") else { return };
+        let Some(check) = table.settings.text("check") else {
+            return;
+        };
         let names = ConsistencyPromise::names().into_iter();
         let mut all = names.filter_map(|name| Some((name, ConsistencyPromise::from_name(name)?)));
-        let disabled = all.find(|(_, level)| level.find_check_name() == check && !levels.contains(level));
+        let disabled =
+            all.find(|(_, level)| level.find_check_name() == check && !levels.contains(level));
         if let Some((name, _)) = disabled {
             let label = format!("add \"{name}\" to `levels` under `[check]`");
             self.add_error(table.value_span("check"), "this check is disabled", label);
         }
     }
 
-    fn report_contradictory_expectations(&mut self, expect: &ExpectedVerdict, tables: &[DecodedTable]) {
-        for table in tables.iter().filter(|table| table.is_valid && !table.settings.has_key("verdict")) {
-            let Some(sight) = table.settings.text("sometimes") else { continue };
+    fn report_contradictory_expectations(
+        &mut self,
+        expect: &ExpectedVerdict,
+        tables: &[DecodedTable],
+    ) {
+        for table in tables
+            .iter()
+            .filter(|table| table.is_valid && !table.settings.has_key("verdict"))
+        {
+            let Some(sight) = table.settings.text("sometimes") else {
+                continue;
+            };
             let is_other_verdict = VERDICTS.contains(&sight.as_str()) && sight != expect.verdict;
             if is_other_verdict && table.settings.text("check") == expect.check {
                 let label = format!("every run is expected to be {}", expect.verdict);
-                self.add_error(table.values["sometimes"].clone(), "this expectation can never be met", label);
+                self.add_error(
+                    table.values["sometimes"].clone(),
+                    "this expectation can never be met",
+                    label,
+                );
             }
         }
     }

@@ -8,15 +8,17 @@ use super::decode::{DecodedTable, Decoder, Span, Value};
 use super::diagnostics::{point_to_related_key, quote_input};
 use super::{Diagnostic, NodeSettings, sections};
 use crate::base::keys::{
-    AdminArguments, AdminCommand, AdminRequest, MomentCondition, ScenarioItem, SettingValue, Settings,
-    Target, format_exact_duration,
+    AdminArguments, AdminCommand, AdminRequest, MomentCondition, ScenarioItem, SettingValue,
+    Settings, Target, format_exact_duration,
 };
 use crate::base::{Latency, Probability, SimTime};
 use crate::faults::swarm::{
     Swarm, SwarmSettings, find_clock_faults_unsafe_for_leases, find_unsafe_clock_faults,
     list_random_fault_kinds,
 };
-use crate::faults::{Action, Fault, FaultTrigger, MOMENT_CONDITION, SECTION, list_schedulable_fault_kinds};
+use crate::faults::{
+    Action, Fault, FaultTrigger, MOMENT_CONDITION, SECTION, list_schedulable_fault_kinds,
+};
 
 impl Decoder<'_> {
     pub(super) fn decode_faults(
@@ -27,7 +29,9 @@ impl Decoder<'_> {
         let has_nodes = self.top.settings.has_key("nodes");
         let (mut faults, mut triggers, mut tables) = (Vec::new(), Vec::new(), Vec::new());
         for (header, table) in self.list_section_tables(&SECTION) {
-            let Some((fault, decoded)) = self.decode_fault(header, table) else { continue };
+            let Some((fault, decoded)) = self.decode_fault(header, table) else {
+                continue;
+            };
             self.check_fault_is_tolerated(fault.action.kind(), decoded.value_span("kind"));
             if has_nodes && let Some(problem) = fault.explain_missing_effect(self.nodes) {
                 self.report_conflict(&problem, &[&decoded]);
@@ -52,23 +56,33 @@ impl Decoder<'_> {
             let label = "expected the kind of this fault";
             let problem = Diagnostic::new(header.clone(), "`kind` is missing", label);
             // The list of all kinds of fault is too long for an error message.
-            self.missing.push(problem.with_help("`atropos explain faults` lists all kinds".to_owned()));
+            self.missing
+                .push(problem.with_help("`atropos explain faults` lists all kinds".to_owned()));
         }
         let name = table.get("kind").and_then(|kind| kind.get_ref().as_str());
         let kind = list_schedulable_fault_kinds().find(|kind| Some(kind.name) == name);
         let mut keys = SECTION.keys.to_vec();
-        let kinds = list_schedulable_fault_kinds().filter(|other| kind.is_none() || Some(other.name) == name);
+        let kinds = list_schedulable_fault_kinds()
+            .filter(|other| kind.is_none() || Some(other.name) == name);
         for key in kinds.flat_map(|kind| kind.keys) {
             if keys.iter().all(|known| known.name != key.name) {
                 keys.push(*key);
             }
         }
         let names: Vec<&str> = keys.iter().map(|key| key.name).collect();
-        let mut decoded = DecodedTable { header, ..self.decode_table(&keys, table, &[]) };
-        let limit = table.get("max_down").and_then(|limit| limit.get_ref().as_str());
+        let mut decoded = DecodedTable {
+            header,
+            ..self.decode_table(&keys, table, &[])
+        };
+        let limit = table
+            .get("max_down")
+            .and_then(|limit| limit.get_ref().as_str());
         let target = decoded.settings.target("target");
         if let (Some(Target::Role { nodes, .. }), Some("minority")) = (target, limit) {
-            decoded.settings.insert_setting("max_down", SettingValue::Count((nodes.len() as u64 - 1) / 2));
+            decoded.settings.insert_setting(
+                "max_down",
+                SettingValue::Count((nodes.len() as u64 - 1) / 2),
+            );
         }
         let Some(kind) = kind else {
             self.report_unknown_keys(&decoded, &names, "[[faults]]");
@@ -76,21 +90,33 @@ impl Decoder<'_> {
         };
         for unknown in &decoded.unknown_keys {
             let name = unknown.get_ref();
-            let owners =
-                list_schedulable_fault_kinds().filter(|kind| kind.keys.iter().any(|key| key.name == name));
+            let owners = list_schedulable_fault_kinds()
+                .filter(|kind| kind.keys.iter().any(|key| key.name == name));
             let owners: Vec<String> = owners.map(|kind| format!("`{}`", kind.name)).collect();
             let label = match owners.is_empty() {
                 true => format!("a `{}` has no such key", kind.name),
-                false => format!("`{name}` belongs to {}, not to `{}`", owners.join(", "), kind.name),
+                false => format!(
+                    "`{name}` belongs to {}, not to `{}`",
+                    owners.join(", "),
+                    kind.name
+                ),
             };
-            self.problems.push(Diagnostic::unknown_name(unknown.span(), "key", name, &names, &label));
+            self.problems.push(Diagnostic::unknown_name(
+                unknown.span(),
+                "key",
+                name,
+                &names,
+                &label,
+            ));
         }
         if !decoded.is_valid {
             return None;
         }
         self.reject_targets_without_critical_moment(&decoded);
         let fault = Fault::from_settings(kind.name, &decoded.settings);
-        let fault = fault.map_err(|problem| self.report_conflict(&problem, &[&decoded])).ok()?;
+        let fault = fault
+            .map_err(|problem| self.report_conflict(&problem, &[&decoded]))
+            .ok()?;
         Some((fault, decoded))
     }
 
@@ -116,73 +142,127 @@ impl Decoder<'_> {
     /// Decodes `"elected"` or `{ moment = "elected", nth = 2, after = "1ms" }`.
     pub(super) fn decode_critical_moment(&mut self, value: &Value<'_>) -> Option<MomentCondition> {
         if value.get_ref().as_str().is_some() {
-            return self.decode_and_check_name(value, ScenarioItem::Moment).map(MomentCondition::new);
+            return self
+                .decode_and_check_name(value, ScenarioItem::Moment)
+                .map(MomentCondition::new);
         }
         let expected = "a moment, such as \"elected\" or { moment = \"elected\" }";
-        let Some(table) = value.get_ref().as_table() else { return self.report_wrong_type(value, expected) };
+        let Some(table) = value.get_ref().as_table() else {
+            return self.report_wrong_type(value, expected);
+        };
         let decoded = self.decode_table(MOMENT_CONDITION, table, &[]);
         self.key = "when";
         let names: Vec<&str> = MOMENT_CONDITION.iter().map(|key| key.name).collect();
         for key in &decoded.unknown_keys {
             let (name, label) = (key.get_ref(), "`when` has no such key");
-            self.problems.push(Diagnostic::unknown_name(key.span(), "key", name, &names, label));
+            self.problems.push(Diagnostic::unknown_name(
+                key.span(),
+                "key",
+                name,
+                &names,
+                label,
+            ));
         }
         if !decoded.is_valid {
             return None;
         }
         let Some(moment) = decoded.settings.text("moment") else {
-            return self.report_invalid_value(value, "expected the name of a moment in `moment`".to_owned());
+            return self.report_invalid_value(
+                value,
+                "expected the name of a moment in `moment`".to_owned(),
+            );
         };
         let after = decoded.settings.latency("after").unwrap_or(Latency::ZERO);
-        let chance = decoded.settings.probability("chance").unwrap_or(Probability::ALWAYS);
+        let chance = decoded
+            .settings
+            .probability("chance")
+            .unwrap_or(Probability::ALWAYS);
         let since = SimTime::ZERO + decoded.settings.duration("since").unwrap_or_default();
-        Some(MomentCondition { moment, nth: decoded.settings.count("nth"), after, chance, since })
+        Some(MomentCondition {
+            moment,
+            nth: decoded.settings.count("nth"),
+            after,
+            chance,
+            since,
+        })
     }
 
     fn reject_fault_after_run_end(&mut self, fault: &Fault, decoded: &DecodedTable) {
-        let Some(duration) = self.top.settings.duration("duration") else { return };
+        let Some(duration) = self.top.settings.duration("duration") else {
+            return;
+        };
         let first = fault.when.find_earliest_occurrence().since(SimTime::ZERO);
         if first < duration {
             return;
         }
         let [first, end] = [first, duration].map(format_exact_duration);
-        let label = format!("the first occurrence is at {first}, but the run already ends at {end}");
-        let key = if decoded.values.contains_key("at") { "at" } else { "every" };
+        let label =
+            format!("the first occurrence is at {first}, but the run already ends at {end}");
+        let key = if decoded.values.contains_key("at") {
+            "at"
+        } else {
+            "every"
+        };
         let related = point_to_related_key("duration", self.top.values.get("duration"));
-        self.add_error(decoded.value_span(key), "this fault never occurs", label).related = related;
+        self.add_error(decoded.value_span(key), "this fault never occurs", label)
+            .related = related;
     }
 
     /// A scenario with `[expect]` can contain faults that the protocol does not tolerate.
     pub(super) fn check_fault_is_tolerated(&mut self, kind: &str, span: Span) {
-        let Some(protocol) = self.protocol else { return };
+        let Some(protocol) = self.protocol else {
+            return;
+        };
         let is_possible = kind != "admin" || !protocol.admin_commands.is_empty();
-        if is_possible && protocol.survives.contains(&kind) || self.root.contains_key(sections::EXPECT.name) {
+        if is_possible && protocol.survives.contains(&kind)
+            || self.root.contains_key(sections::EXPECT.name)
+        {
             return;
         }
         let title = format!("`{}` does not tolerate `{kind}`", protocol.name);
         let label = "runs with this fault can fail, but the scenario has no `[expect]`";
-        let help = "add the expected result, such as `[expect]` with `verdict = \"invalid\"`".to_owned();
+        let help =
+            "add the expected result, such as `[expect]` with `verdict = \"invalid\"`".to_owned();
         self.add_error(span, title, label).help = Some(help);
     }
 
-    pub(super) fn validate_admin_command(&mut self, span: Span, text: &str, spec: &AdminCommand) -> bool {
+    pub(super) fn validate_admin_command(
+        &mut self,
+        span: Span,
+        text: &str,
+        spec: &AdminCommand,
+    ) -> bool {
         let arguments: Vec<&str> = text.split_whitespace().skip(1).collect();
         let (name, count) = (spec.name, arguments.len());
         let mut problem = Diagnostic::new(span, format!("invalid value for `{}`", self.key), "");
         // `parse` accepts a sign, but a node id has no sign.
         let is_number = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
-        let node = |word: &str| word.parse::<u32>().ok().filter(|id| is_number(word) && *id < self.nodes);
+        let node = |word: &str| {
+            word.parse::<u32>()
+                .ok()
+                .filter(|id| is_number(word) && *id < self.nodes)
+        };
         let mut seen = BTreeSet::new();
         let is_invalid = |argument: &&&str| node(argument).is_none_or(|node| !seen.insert(node));
         problem.label = match spec.max_arguments() {
-            0 if count > 0 => format!("`{name}` takes no argument, found {}", quote_input(arguments[0])),
+            0 if count > 0 => format!(
+                "`{name}` takes no argument, found {}",
+                quote_input(arguments[0])
+            ),
             max if matches!(spec.nodes, AdminArguments::Numbers(_)) => {
-                match arguments.iter().find(|word| !is_number(word) || word.parse::<u32>().is_err()) {
+                match arguments
+                    .iter()
+                    .find(|word| !is_number(word) || word.parse::<u32>().is_err())
+                {
                     _ if count > max => {
                         format!("too many arguments: `{name}` takes at most {max}, found {count}")
                     }
                     Some(word) => {
-                        format!("expected a whole number from 0 to {}, found {}", u32::MAX, quote_input(word))
+                        format!(
+                            "expected a whole number from 0 to {}, found {}",
+                            u32::MAX,
+                            quote_input(word)
+                        )
                     }
                     None => return true,
                 }
@@ -190,21 +270,33 @@ impl Decoder<'_> {
             1 if count > 1 => format!("`{name}` names one node at most, found {count}"),
             max if count > max => format!("`{name}` names {max} nodes at most, found {count}"),
             _ => {
-                let Some(invalid) = arguments.iter().find(is_invalid) else { return true };
+                let Some(invalid) = arguments.iter().find(is_invalid) else {
+                    return true;
+                };
                 if let Some(node) = node(invalid) {
                     problem.title = format!("`{}` names node {node} twice", self.key);
                     format!("`{name}` names each node once")
                 } else {
-                    // The maximum node id depends on the key `nodes`, so the error also shows this key.
+                    // The maximum node id depends on the key `nodes`, so the error also shows this
+                    // key.
                     let nodes = self.top.values.get("nodes").filter(|_| is_number(invalid));
                     problem.related = point_to_related_key("nodes", nodes);
-                    format!("expected {}, found {}", self.describe_valid_node_ids(), quote_input(invalid))
+                    format!(
+                        "expected {}, found {}",
+                        self.describe_valid_node_ids(),
+                        quote_input(invalid)
+                    )
                 }
             }
         };
         let target = "the key `target` selects the node".to_owned();
         let usage = format!("`{name}` is written `{}`", spec.usage_text());
-        self.problems.push(problem.with_help(if spec.max_arguments() == 0 { target } else { usage }));
+        self.problems
+            .push(problem.with_help(if spec.max_arguments() == 0 {
+                target
+            } else {
+                usage
+            }));
         false
     }
 
@@ -216,71 +308,136 @@ impl Decoder<'_> {
         swarm: Option<&Swarm>,
         own: &DecodedTable,
     ) {
-        let Some(protocol) = self.protocol else { return };
+        let Some(protocol) = self.protocol else {
+            return;
+        };
         let (settings, nodes) = (&own.settings, self.nodes);
         let explain_missing_effect = |fault: &Fault, has_fixed_members| {
-            let Action::Admin { command, target: to } = &fault.action else { return None };
-            (protocol.idle)(&AdminRequest { command, to, settings, nodes, has_fixed_members })
+            let Action::Admin {
+                command,
+                target: to,
+            } = &fault.action
+            else {
+                return None;
+            };
+            (protocol.idle)(&AdminRequest {
+                command,
+                to,
+                settings,
+                nodes,
+                has_fixed_members,
+            })
         };
         let can_change_members = |fault: &Fault| {
-            let Action::Admin { command, .. } = &fault.action else { return false };
+            let Action::Admin { command, .. } = &fault.action else {
+                return false;
+            };
             let name = command.split_whitespace().next();
-            let spec = protocol.admin_commands.iter().find(|spec| Some(spec.name) == name);
-            spec.is_some_and(|spec| spec.changes_members) && explain_missing_effect(fault, true).is_none()
+            let spec = protocol
+                .admin_commands
+                .iter()
+                .find(|spec| Some(spec.name) == name);
+            spec.is_some_and(|spec| spec.changes_members)
+                && explain_missing_effect(fault, true).is_none()
         };
         let has_fixed_members = !swarm.is_some_and(|swarm| swarm.may_select_fault_kind("admin"))
             && !faults.iter().any(can_change_members);
-        for (fault, table) in faults.iter().zip(tables).filter(|(fault, _)| !is_random_admin_command(fault)) {
+        for (fault, table) in faults
+            .iter()
+            .zip(tables)
+            .filter(|(fault, _)| !is_random_admin_command(fault))
+        {
             if let Some(problem) = explain_missing_effect(fault, has_fixed_members) {
                 self.report_conflict(&problem, &[table, own]);
             }
         }
     }
 
-    fn decode_swarm(&mut self, own: Option<&Settings>, node_settings: &[NodeSettings]) -> Option<Swarm> {
+    fn decode_swarm(
+        &mut self,
+        own: Option<&Settings>,
+        node_settings: &[NodeSettings],
+    ) -> Option<Swarm> {
         let table = self.decode_section(&sections::SWARM, &[]);
         self.add_nonempty_section_settings("[swarm]", &table.settings);
         let protocol = self.protocol?;
         let settings = SwarmSettings::from_settings(&table.settings);
         let selected = &settings.kinds;
         let default = selected.as_ref().and_then(|_| Probability::new(0.5));
-        let chance = settings.chance.or(default).filter(|chance| !chance.is_zero())?;
+        let chance = settings
+            .chance
+            .or(default)
+            .filter(|chance| !chance.is_zero())?;
         for kind in selected.iter().flatten() {
             self.check_fault_is_tolerated(kind, table.value_span("kinds"));
         }
-        let mut unused = own.map_or(vec![], |own| find_clock_faults_unsafe_for_leases(protocol.varies, own));
-        for settings in node_settings.iter().filter_map(|node| Some(node.merge_with(own?))) {
-            unused.extend(find_clock_faults_unsafe_for_leases(protocol.varies, &settings));
+        let mut unused = own.map_or(vec![], |own| {
+            find_clock_faults_unsafe_for_leases(protocol.varies, own)
+        });
+        for settings in node_settings
+            .iter()
+            .filter_map(|node| Some(node.merge_with(own?)))
+        {
+            unused.extend(find_clock_faults_unsafe_for_leases(
+                protocol.varies,
+                &settings,
+            ));
             unused.extend(find_unsafe_clock_faults(protocol.varies, &settings));
         }
         unused.extend(Swarm::list_opt_in_faults(&list_random_fault_kinds()));
         let kinds = match &selected {
             Some(selected) => {
                 let names = list_random_fault_kinds().into_iter().map(|kind| kind.name);
-                names.filter(|name| selected.iter().any(|selected| selected == name)).collect()
+                names
+                    .filter(|name| selected.iter().any(|selected| selected == name))
+                    .collect()
             }
-            None => protocol.survives.iter().copied().filter(|kind| !unused.contains(kind)).collect(),
+            None => protocol
+                .survives
+                .iter()
+                .copied()
+                .filter(|kind| !unused.contains(kind))
+                .collect(),
         };
         let chosen = own.and_then(|own| own.texts("moments"));
-        let is_chosen = |name: &&str| chosen.as_ref().is_none_or(|all| all.iter().any(|one| one == name));
+        let is_chosen = |name: &&str| {
+            chosen
+                .as_ref()
+                .is_none_or(|all| all.iter().any(|one| one == name))
+        };
         Some(Swarm {
-            moments: protocol.list_moments().map(|moment| moment.name).filter(is_chosen).collect(),
+            moments: protocol
+                .list_moments()
+                .map(|moment| moment.name)
+                .filter(is_chosen)
+                .collect(),
             chance,
             kinds,
             nodes: self.nodes,
             commands: protocol.admin_commands,
             stragglers: protocol.stragglers,
             message_kinds: protocol.message_kinds,
-            variations: if settings.varies_protocol { protocol.varies } else { &[] },
+            variations: if settings.varies_protocol {
+                protocol.varies
+            } else {
+                &[]
+            },
             settings,
         })
     }
 }
 
-/// Swarm testing may generate admin commands that have no effect, at random intervals or at critical moments.
+/// Swarm testing may generate admin commands that have no effect, at random intervals or at
+/// critical moments.
 fn is_random_admin_command(fault: &Fault) -> bool {
-    let Action::Admin { command, .. } = &fault.action else { return false };
-    let is_random = fault.when.every.as_ref().is_some_and(|every| !matches!(every, Latency::Constant(_)));
+    let Action::Admin { command, .. } = &fault.action else {
+        return false;
+    };
+    let is_random = fault
+        .when
+        .every
+        .as_ref()
+        .is_some_and(|every| !matches!(every, Latency::Constant(_)));
     let occurs_at_moment = fault.when.first.is_none() && fault.when.every.is_none();
     occurs_at_moment || is_random && command.split_whitespace().count() == 1
 }

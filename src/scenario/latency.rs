@@ -1,6 +1,8 @@
-//! Decodes latencies, such as `"1ms"`, `{ uniform = ["1ms", "3ms"] }` and `{ empirical = "measured.csv" }`.
+//! Decodes latencies, such as `"1ms"`, `{ uniform = ["1ms", "3ms"] }` and
+//! `{ empirical = "measured.csv" }`.
 //!
-//! A CSV file of measured latencies has a column such as `latency_ms`, and optionally the column `count`.
+//! A CSV file of measured latencies has a column such as `latency_ms`, and optionally the column
+//! `count`.
 
 use std::sync::Arc;
 
@@ -44,7 +46,8 @@ impl Decoder<'_> {
             "pareto" => ["min", "alpha"],
             _ => {
                 let (span, label) = (name.span(), format!("expected {EXPECTED_LATENCY}"));
-                let problem = Diagnostic::unknown_name(span, "distribution", kind, &DISTRIBUTIONS, &label);
+                let problem =
+                    Diagnostic::unknown_name(span, "distribution", kind, &DISTRIBUTIONS, &label);
                 self.problems.push(problem);
                 return None;
             }
@@ -62,8 +65,14 @@ impl Decoder<'_> {
         let shape = self.decode_shape_parameter(second, names[1]);
         let (duration, shape) = (duration?, shape?);
         match kind {
-            "pareto" => Some(Latency::Pareto { min: duration, alpha: shape }),
-            _ => Some(Latency::Lognormal { median: duration, sigma: shape }),
+            "pareto" => Some(Latency::Pareto {
+                min: duration,
+                alpha: shape,
+            }),
+            _ => Some(Latency::Lognormal {
+                median: duration,
+                sigma: shape,
+            }),
         }
     }
 
@@ -73,12 +82,17 @@ impl Decoder<'_> {
 
     fn decode_uniform_distribution(&mut self, value: &Value<'_>) -> Option<Latency> {
         let expected = "the minimum and the maximum, such as [\"1ms\", \"3ms\"]";
-        let Some(bounds) = value.get_ref().as_array() else { return self.report_wrong_type(value, expected) };
+        let Some(bounds) = value.get_ref().as_array() else {
+            return self.report_wrong_type(value, expected);
+        };
         let [low, high] = &bounds[..] else {
             let reason = format!("expected {expected}, found {} of them", bounds.len());
             return self.report_invalid_value(value, reason);
         };
-        let (min, max) = (self.decode_latency_duration(low), self.decode_latency_duration(high));
+        let (min, max) = (
+            self.decode_latency_duration(low),
+            self.decode_latency_duration(high),
+        );
         let (min, max) = (min?, max?);
         if max < min {
             let reason = format!("the maximum, {max}, is below the minimum, {min}");
@@ -95,26 +109,44 @@ impl Decoder<'_> {
     ) -> Option<(&'v Value<'a>, &'v Value<'a>)> {
         let [first, second] = names;
         let expected = format!("a table with `{first}` and `{second}`");
-        let table = value.get_ref().as_table().or_else(|| self.report_wrong_type(value, &expected))?;
+        let table = value
+            .get_ref()
+            .as_table()
+            .or_else(|| self.report_wrong_type(value, &expected))?;
         let before = self.problems.len();
-        for name in table.keys().filter(|name| !names.contains(&name.get_ref().as_ref())) {
+        for name in table
+            .keys()
+            .filter(|name| !names.contains(&name.get_ref().as_ref()))
+        {
             let label = format!("`{distribution}` has no such parameter");
-            self.problems.push(Diagnostic::unknown_name(name.span(), "key", name.get_ref(), &names, &label));
+            self.problems.push(Diagnostic::unknown_name(
+                name.span(),
+                "key",
+                name.get_ref(),
+                &names,
+                &label,
+            ));
         }
-        // A misspelt parameter is already reported as unknown, so it is not also reported as missing.
+        // A misspelt parameter is already reported as unknown, so it is not also reported as
+        // missing.
         if self.problems.len() == before {
             for name in names.into_iter().filter(|name| !table.contains_key(*name)) {
                 let label = format!("`{distribution}` needs `{first}` and `{second}`");
                 self.add_error(value.span(), format!("`{name}` is missing"), label);
             }
         }
-        table.get(first).zip(table.get(second)).filter(|_| self.problems.len() == before)
+        table
+            .get(first)
+            .zip(table.get(second))
+            .filter(|_| self.problems.len() == before)
     }
 
     fn decode_shape_parameter(&mut self, value: &Value<'_>, name: &'static str) -> Option<f64> {
         let key = std::mem::replace(&mut self.key, name);
         let expected = format!("a number above 0, at most {MAX_LATENCY_SHAPE}");
-        let shape = self.decode_number(value, &expected, |shape| shape > 0.0 && shape <= MAX_LATENCY_SHAPE);
+        let shape = self.decode_number(value, &expected, |shape| {
+            shape > 0.0 && shape <= MAX_LATENCY_SHAPE
+        });
         self.key = key;
         shape
     }
@@ -122,8 +154,8 @@ impl Decoder<'_> {
     fn decode_empirical_distribution(&mut self, value: &Value<'_>) -> Option<Latency> {
         let name = self.decode_text(value, "a file in quotes, such as \"measured.csv\"")?;
         let file = self.read_referenced_file(value, name)?;
-        let samples =
-            read_latency_samples(name, &file).map_err(|problems| self.report_file_errors(value, problems));
+        let samples = read_latency_samples(name, &file)
+            .map_err(|problems| self.report_file_errors(value, problems));
         Some(Latency::Empirical(Arc::new(samples.ok()?)))
     }
 
@@ -142,22 +174,37 @@ const OTHER_COLUMNS: [&str; 8] = ["", "index", "id", "row", "seq", "time", "time
 
 fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySamples> {
     // The cell `0.5 ms` contains a unit, but is not part of a header.
-    let is_value = |cell: &CsvCell| cell.text.trim_start_matches(['.', ',']).starts_with(char::is_numeric);
+    let is_value = |cell: &CsvCell| {
+        cell.text
+            .trim_start_matches(['.', ','])
+            .starts_with(char::is_numeric)
+    };
     let is_header = |row: &[CsvCell]| {
-        row.iter().any(|cell| cell.find_unit_in_column_name().is_some()) && !row.iter().any(is_value)
+        row.iter()
+            .any(|cell| cell.find_unit_in_column_name().is_some())
+            && !row.iter().any(is_value)
     };
     let csv = CsvTable::parse(file, is_header)?;
     // In a file without a header, the first row contains a sample, which must not be ignored.
-    let cells = csv.header.iter().enumerate().filter(|(_, cell)| !cell.is_number());
+    let cells = csv
+        .header
+        .iter()
+        .enumerate()
+        .filter(|(_, cell)| !cell.is_number());
     let units = cells.filter_map(|(index, cell)| Some((index, cell.find_unit_in_column_name()?)));
     let [(value, unit)] = units.collect::<Vec<_>>()[..] else {
-        let label = "expected one column named after its unit, such as `latency_ms`, and optionally a \
-                     column `count`";
+        let label = "expected one column named after its unit, such as `latency_ms`, and \
+             optionally a column `count`";
         let span = locate_csv_row(&csv.header);
-        return Err(vec![Diagnostic::new(span, "these are not the columns of samples", label)]);
+        return Err(vec![Diagnostic::new(
+            span,
+            "these are not the columns of samples",
+            label,
+        )]);
     };
     let count = find_column_by_name(&csv.header, "count");
-    let mut problems = Vec::from_iter(find_misnamed_count_column(&csv, value).filter(|_| count.is_none()));
+    let mut problems =
+        Vec::from_iter(find_misnamed_count_column(&csv, value).filter(|_| count.is_none()));
     let value_commas = csv.infer_comma_meaning(value);
     let count_commas = count.map_or(value_commas, |column| csv.infer_comma_meaning(column));
     let mut samples = Vec::new();
@@ -173,19 +220,34 @@ fn read_latency_samples(name: &str, file: &SourceFile) -> CsvResult<LatencySampl
     }
     LatencySamples::new(name, &samples).ok_or_else(|| {
         let label = "expected fewer than 2^64 samples in all";
-        vec![Diagnostic::new(csv.header[value].span.clone(), "too many samples", label)]
+        vec![Diagnostic::new(
+            csv.header[value].span.clone(),
+            "too many samples",
+            label,
+        )]
     })
 }
 
 fn find_misnamed_count_column(csv: &CsvTable, value: usize) -> Option<Diagnostic> {
     let seems_count = |column: &usize| {
         let name = &csv.header[*column].text;
-        let has_counts = |commas| csv.cells_in_column(*column).all(|cell| cell.parse_count(commas).is_ok());
-        let is_other = *column == value || OTHER_COLUMNS.iter().any(|other| name.eq_ignore_ascii_case(other));
-        !is_other && (has_counts(CommaMeaning::Thousands) || has_counts(csv.infer_comma_meaning(*column)))
+        let has_counts = |commas| {
+            csv.cells_in_column(*column)
+                .all(|cell| cell.parse_count(commas).is_ok())
+        };
+        let is_other = *column == value
+            || OTHER_COLUMNS
+                .iter()
+                .any(|other| name.eq_ignore_ascii_case(other));
+        !is_other
+            && (has_counts(CommaMeaning::Thousands) || has_counts(csv.infer_comma_meaning(*column)))
     };
     let column = (0..csv.header.len()).find(seems_count)?;
-    let label = "if this column says how often each value was measured, rename it to `count`; otherwise \
-                 remove it";
-    Some(Diagnostic::new(csv.header[column].span.clone(), "this column may contain counts", label))
+    let label = "if this column says how often each value was measured, rename it to `count`; \
+         otherwise remove it";
+    Some(Diagnostic::new(
+        csv.header[column].span.clone(),
+        "this column may contain counts",
+        label,
+    ))
 }

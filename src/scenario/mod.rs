@@ -41,14 +41,19 @@ pub use checks::{CheckSettings, Liveness, LivenessSettings};
 pub use contestants::{Contestant, ContestantSelection};
 pub use decode::list_protocol_checks;
 pub(crate) use decode::{is_name_protocol_specific, list_valid_names, list_valid_names_with_docs};
-pub use diagnostics::{Diagnostic, Diagnostics, LocatedError, find_name_within_two_edits, find_similar_name};
+pub use diagnostics::{
+    Diagnostic, Diagnostics, LocatedError, find_name_within_two_edits, find_similar_name,
+};
 pub use effects::{EffectScope, Effects};
-pub use expectations::{ExpectationSettings, ExpectedEvent, ExpectedVerdict, OBSERVATIONS, RequiredEvent};
+pub use expectations::{
+    ExpectationSettings, ExpectedEvent, ExpectedVerdict, OBSERVATIONS, RequiredEvent,
+};
 pub use latency::{MAX_LATENCY, MAX_LATENCY_SHAPE};
 pub use node_settings::NodeSettings;
 pub use presets::{PRESETS, Preset};
 pub use protocol::{
-    LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, RoundTripTime, SettingsValidator, ValidationContext,
+    LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, RoundTripTime, SettingsValidator,
+    ValidationContext,
 };
 pub use reader::{FileOpener, Opened, Reader, Source, read};
 pub use sections::{Limits, ScenarioSection, SectionRepetition, list_sections};
@@ -124,7 +129,9 @@ impl SectionSettings {
     /// Omits `extends` and `preset`, because the tables already contain their settings.
     pub fn list_merged_settings(&self) -> impl Iterator<Item = (&'static str, &SettingValue)> {
         let is_top = self.header.is_empty();
-        self.settings.iter().filter(move |(key, _)| !(is_top && ["extends", "preset"].contains(key)))
+        self.settings
+            .iter()
+            .filter(move |(key, _)| !(is_top && ["extends", "preset"].contains(key)))
     }
 }
 
@@ -142,7 +149,11 @@ impl Scenario {
         if self.forks_of_seed(seed.seed) == seed.forks {
             return Cow::Borrowed(self);
         }
-        Cow::Owned(Scenario { seed: seed.seed, forks: seed.forks.clone(), ..self.clone() })
+        Cow::Owned(Scenario {
+            seed: seed.seed,
+            forks: seed.forks.clone(),
+            ..self.clone()
+        })
     }
 
     pub fn forks_of_seed(&self, seed: Seed) -> &[Fork] {
@@ -153,37 +164,56 @@ impl Scenario {
         ForkedSeed::new(self.seed, &self.forks)
     }
 
-    /// Returns the values of a section that occurs once, for example for [`CheckSettings::from_settings`].
+    /// Returns the values of a section that occurs once, for example for
+    /// [`CheckSettings::from_settings`].
     pub fn section_settings(&self, section: &Section) -> Settings {
-        let header = if section.name.is_empty() { String::new() } else { format!("[{}]", section.name) };
+        let header = if section.name.is_empty() {
+            String::new()
+        } else {
+            format!("[{}]", section.name)
+        };
         let table = self.tables.iter().find(|table| table.header == header);
-        table.map(|table| table.settings.clone()).unwrap_or_default()
+        table
+            .map(|table| table.settings.clone())
+            .unwrap_or_default()
     }
 
-    /// Returns a hash of the settings. For a latency matrix, the hash includes the latencies, not the text of
-    /// the file.
+    /// Returns a hash of the settings. For a latency matrix, the hash includes the latencies, not
+    /// the text of the file.
     pub fn fingerprint(&self) -> Digest {
         self.hash_settings(self.network.topology.as_deref())
     }
 
-    /// Returns the current fingerprint and, if different, the fingerprint of early versions. Early versions
-    /// hashed the text of a latency matrix.
+    /// Returns the current fingerprint and, if different, the fingerprint of early versions. Early
+    /// versions hashed the text of a latency matrix.
     pub fn list_fingerprints(&self) -> Vec<String> {
-        let mut fingerprints = vec![self.fingerprint().to_string(), self.hash_settings(None).to_string()];
+        let mut fingerprints = vec![
+            self.fingerprint().to_string(),
+            self.hash_settings(None).to_string(),
+        ];
         fingerprints.dedup();
         fingerprints
     }
 
     fn hash_settings(&self, matrix: Option<&Topology>) -> Digest {
         let mut digest = Digest::new();
-        for table in self.tables.iter().filter(|table| !table.header.contains("[expect]")) {
+        for table in self
+            .tables
+            .iter()
+            .filter(|table| !table.header.contains("[expect]"))
+        {
             digest.write(table.header.as_bytes());
             for (key, value) in table.settings.iter() {
                 if table.header.is_empty() && NOT_IN_FINGERPRINT.contains(&key) {
                     continue;
                 }
-                if let (SettingValue::File(_), "[topology]", Some(matrix)) = (value, &*table.header, matrix) {
-                    matrix.list_latencies().iter().for_each(|latency| digest.write_u64(latency.as_ns()));
+                if let (SettingValue::File(_), "[topology]", Some(matrix)) =
+                    (value, &*table.header, matrix)
+                {
+                    matrix
+                        .list_latencies()
+                        .iter()
+                        .for_each(|latency| digest.write_u64(latency.as_ns()));
                     continue;
                 }
                 digest.write(format!("{key} = {value}").as_bytes());
@@ -198,19 +228,30 @@ impl Scenario {
 
     /// Returns a duration that few round trips exceed.
     pub fn estimate_slow_round_trip(&self) -> SimDuration {
-        let (hop, sync) = (self.network.tail_latency(), self.disk.sync.percentile_99_9());
+        let (hop, sync) = (
+            self.network.tail_latency(),
+            self.disk.sync.percentile_99_9(),
+        );
         (hop + sync) * 2 + self.service_time * u64::from(self.nodes)
     }
 
-    /// Returns the time that a vote may take. The time is practically infinite if heartbeats are often
-    /// delayed by more than `max_delay`, because the cluster then cannot keep a leader.
+    /// Returns the time that a vote may take. The time is practically infinite if heartbeats are
+    /// often delayed by more than `max_delay`, because the cluster then cannot keep a leader.
     pub fn estimate_vote_time(&self, max_delay: SimDuration) -> SimDuration {
         let latency = &self.network.links.latency;
         let usual_delay = (latency.median() - latency.min_sample()) * 2;
-        if usual_delay < max_delay { self.estimate_slow_round_trip() } else { SimDuration::from_ns(u64::MAX) }
+        if usual_delay < max_delay {
+            self.estimate_slow_round_trip()
+        } else {
+            SimDuration::from_ns(u64::MAX)
+        }
     }
 
     pub fn end_of_workload(&self) -> SimTime {
-        SimTime::ZERO + self.clients.until.map_or(self.duration, |until| until.min(self.duration))
+        SimTime::ZERO
+            + self
+                .clients
+                .until
+                .map_or(self.duration, |until| until.min(self.duration))
     }
 }

@@ -1,4 +1,5 @@
-//! Declares and decodes `[[node_settings]]`: protocol settings that differ between nodes, or change at a restart.
+//! Declares and decodes `[[node_settings]]`: protocol settings that differ between nodes, or change
+//! at a restart.
 
 use super::decode::{DecodedTable, Decoder, Value};
 use super::sections::YEAR;
@@ -14,11 +15,12 @@ pub const NODE_SETTINGS: Section = Section {
     keys: keys! {
         /// Nodes that use the settings. By default, all nodes.
         nodes = None, KeyKind::Nodes;
-        /// A node uses the settings if it starts at this time or later. By default, the settings also apply to
-        /// the first start.
+        /// A node uses the settings if it starts at this time or later. By default, the settings
+        /// also apply to the first start.
         since = None, KeyKind::Duration { min: SimDuration::ZERO, max: YEAR };
-        /// Keys of the protocol's section with their new values, such as `{ pre_vote = true }`. The other keys
-        /// keep the values of the protocol's section. Node counts, such as `voters`, must be the same on all nodes.
+        /// Keys of the protocol's section with their new values, such as `{ pre_vote = true }`. The
+        /// other keys keep the values of the protocol's section. Node counts, such as `voters`,
+        /// must be the same on all nodes.
         set = None, KeyKind::ProtocolSettings;
     },
 };
@@ -33,24 +35,34 @@ pub struct NodeSettings {
 }
 
 impl NodeSettings {
-    /// Returns all settings of the protocol on these nodes. `common` contains the protocol's section.
+    /// Returns all settings of the protocol on these nodes. `common` contains the protocol's
+    /// section.
     pub fn merge_with(&self, common: &Settings) -> Settings {
         let mut settings = common.clone();
-        self.changes.iter().for_each(|(key, value)| settings.insert_setting(key, value.clone()));
+        self.changes
+            .iter()
+            .for_each(|(key, value)| settings.insert_setting(key, value.clone()));
         settings
     }
 }
 
 impl Scenario {
-    /// Lists the common settings of the protocol, and then the settings of each `[[node_settings]]` table.
+    /// Lists the common settings of the protocol, and then the settings of each `[[node_settings]]`
+    /// table.
     pub(super) fn list_protocol_settings(&self) -> impl Iterator<Item = Settings> {
-        let own = self.node_settings.iter().map(|own| own.merge_with(&self.protocol_settings));
+        let own = self
+            .node_settings
+            .iter()
+            .map(|own| own.merge_with(&self.protocol_settings));
         [self.protocol_settings.clone()].into_iter().chain(own)
     }
 
     /// Calls `estimate` with the settings of each node, and returns the longest duration.
     pub fn find_longest_time(&self, estimate: impl Fn(&Settings) -> SimDuration) -> SimDuration {
-        self.list_protocol_settings().map(|settings| estimate(&settings)).max().unwrap_or_default()
+        self.list_protocol_settings()
+            .map(|settings| estimate(&settings))
+            .max()
+            .unwrap_or_default()
     }
 }
 
@@ -61,7 +73,11 @@ impl Decoder<'_> {
         context: &ValidationContext<'_>,
     ) -> Vec<NodeSettings> {
         let mut all = Vec::new();
-        for table in self.decode_repeated_section(&NODE_SETTINGS).into_iter().filter(|table| table.is_valid) {
+        for table in self
+            .decode_repeated_section(&NODE_SETTINGS)
+            .into_iter()
+            .filter(|table| table.is_valid)
+        {
             let Some(changes) = table.settings.table("set") else {
                 self.add_error(
                     table.header,
@@ -80,13 +96,22 @@ impl Decoder<'_> {
                 self.add_error(table.value_span("since"), "these settings never apply", why);
             }
             let nodes = table.settings.nodes("nodes").unwrap_or_default();
-            let own = NodeSettings { nodes, since: SimTime::ZERO + since, changes };
-            let validate = self.protocol.zip(common).map(|(protocol, common)| (protocol.validate, common));
-            let problems =
-                validate.map(|(validate, common)| validate(&own.merge_with(&common.settings), context));
+            let own = NodeSettings {
+                nodes,
+                since: SimTime::ZERO + since,
+                changes,
+            };
+            let validate = self
+                .protocol
+                .zip(common)
+                .map(|(protocol, common)| (protocol.validate, common));
+            let problems = validate
+                .map(|(validate, common)| validate(&own.merge_with(&common.settings), context));
             let has_effect = |key: &str| own.changes.has_key(key);
-            for problem in
-                problems.into_iter().flatten().filter(|one| !one.has_no_effect || has_effect(one.key))
+            for problem in problems
+                .into_iter()
+                .flatten()
+                .filter(|one| !one.has_no_effect || has_effect(one.key))
             {
                 let title = format!("conflicting value for `{}`", problem.key);
                 self.add_error(table.value_span("set"), title, problem.message);
@@ -98,22 +123,43 @@ impl Decoder<'_> {
     }
 
     fn may_restart_nodes(&self) -> bool {
-        let faults = self.root.get("faults").and_then(|faults| faults.get_ref().as_array());
-        let mut kinds =
-            faults.into_iter().flatten().filter_map(|fault| fault.get_ref().get("kind")?.get_ref().as_str());
-        ["swarm", "liveness"].iter().any(|section| self.root.contains_key(*section))
-            || kinds.any(|kind| ["crash", "crash_loop", "rolling_restart", "replace"].contains(&kind))
+        let faults = self
+            .root
+            .get("faults")
+            .and_then(|faults| faults.get_ref().as_array());
+        let mut kinds = faults
+            .into_iter()
+            .flatten()
+            .filter_map(|fault| fault.get_ref().get("kind")?.get_ref().as_str());
+        ["swarm", "liveness"]
+            .iter()
+            .any(|section| self.root.contains_key(*section))
+            || kinds
+                .any(|kind| ["crash", "crash_loop", "rolling_restart", "replace"].contains(&kind))
     }
 
     /// Returns only the keys that the table sets.
     pub(super) fn decode_protocol_settings(&mut self, value: &Value<'_>) -> Option<Settings> {
         let expected = "keys of the protocol in braces, such as { KEY = VALUE }";
-        let table = value.get_ref().as_table().or_else(|| self.report_wrong_type(value, expected))?;
-        let keys = self.protocol?.section.keys.iter().map(|key| Key { default: None, ..*key });
+        let table = value
+            .get_ref()
+            .as_table()
+            .or_else(|| self.report_wrong_type(value, expected))?;
+        let keys = self.protocol?.section.keys.iter().map(|key| Key {
+            default: None,
+            ..*key
+        });
         let keys: Vec<Key> = keys.collect();
         let decoded = self.decode_table(&keys, table, &[]);
-        self.report_unknown_keys(&decoded, &keys.iter().map(|key| key.name).collect::<Vec<_>>(), "set");
-        for key in keys.iter().filter(|key| belongs_to_cluster(key) && decoded.keys.contains_key(key.name)) {
+        self.report_unknown_keys(
+            &decoded,
+            &keys.iter().map(|key| key.name).collect::<Vec<_>>(),
+            "set",
+        );
+        for key in keys
+            .iter()
+            .filter(|key| belongs_to_cluster(key) && decoded.keys.contains_key(key.name))
+        {
             let title = format!("`{}` cannot differ between nodes", key.name);
             self.add_error(
                 decoded.keys[key.name].clone(),
@@ -135,6 +181,9 @@ fn belongs_to_cluster(key: &Key) -> bool {
             KeyKind::NodesOfRole
                 | KeyKind::NodesOfOptionalRole
                 | KeyKind::Moments(_)
-                | KeyKind::Count { unit: "nodes" | "replicas", .. }
+                | KeyKind::Count {
+                    unit: "nodes" | "replicas",
+                    ..
+                }
         )
 }

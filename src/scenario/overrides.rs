@@ -55,9 +55,19 @@ fn parse_override(file: &SourceFile) -> Result<(Vec<Spanned<String>>, Value<'_>)
         Ok(value) => Ok((path, offset_value_spans(value, at))),
         Err(error) if written.starts_with(['[', '{', '"', '\'']) => {
             let span = error.span().unwrap_or(0..written.len());
-            Err(Diagnostic::new(at + span.start..at + span.end, "this is not TOML", error.message()))
+            Err(Diagnostic::new(
+                at + span.start..at + span.end,
+                "this is not TOML",
+                error.message(),
+            ))
         }
-        Err(_) => Ok((path, Spanned::new(at..at + written.len(), DeValue::String(Cow::Borrowed(written))))),
+        Err(_) => Ok((
+            path,
+            Spanned::new(
+                at..at + written.len(),
+                DeValue::String(Cow::Borrowed(written)),
+            ),
+        )),
     }
 }
 
@@ -68,7 +78,9 @@ fn parse_key_path(key: &str, start: usize) -> Option<Vec<Spanned<String>>> {
     let mut table = table.get_ref();
     loop {
         let mut entries = table.iter();
-        let (Some((name, value)), None) = (entries.next(), entries.next()) else { return None };
+        let (Some((name, value)), None) = (entries.next(), entries.next()) else {
+            return None;
+        };
         let span = name.span().start + start..name.span().end + start;
         names.push(Spanned::new(span, name.get_ref().to_string()));
         match value.get_ref() {
@@ -79,33 +91,72 @@ fn parse_key_path(key: &str, start: usize) -> Option<Vec<Spanned<String>>> {
 }
 
 /// Keeps the keys of `--set` options, so that the decoder reports unknown keys as errors.
-fn remove_keys_of_other_fault_kinds(root: &mut DeTable<'_>, index: &str, kind: &str, files_end: usize) {
-    let Some(DeValue::Array(faults)) = root.get_mut("faults").map(Spanned::get_mut) else { return };
-    let fault = index.parse().ok().and_then(|index: usize| faults.get_mut(index)).map(Spanned::get_mut);
+fn remove_keys_of_other_fault_kinds(
+    root: &mut DeTable<'_>,
+    index: &str,
+    kind: &str,
+    files_end: usize,
+) {
+    let Some(DeValue::Array(faults)) = root.get_mut("faults").map(Spanned::get_mut) else {
+        return;
+    };
+    let fault = index
+        .parse()
+        .ok()
+        .and_then(|index: usize| faults.get_mut(index))
+        .map(Spanned::get_mut);
     let kind = list_schedulable_fault_kinds().find(|known| known.name == kind);
     if let (Some(DeValue::Table(fault)), Some(kind)) = (fault, kind) {
-        let has_key = |name: &str| SECTION.keys.iter().chain(kind.keys).any(|key| key.name == name);
+        let has_key = |name: &str| {
+            SECTION
+                .keys
+                .iter()
+                .chain(kind.keys)
+                .any(|key| key.name == name)
+        };
         let entries = std::mem::take(fault).into_iter();
-        *fault = entries.filter(|(key, _)| key.span().start >= files_end || has_key(key.get_ref())).collect();
+        *fault = entries
+            .filter(|(key, _)| key.span().start >= files_end || has_key(key.get_ref()))
+            .collect();
     }
 }
 
 /// Creates missing tables and lists.
-fn set_table_value<'a>(table: &mut DeTable<'a>, path: &KeyPath, value: Value<'a>) -> Result<(), Diagnostic> {
-    let Some((name, rest)) = path.split_first() else { return Ok(()) };
+fn set_table_value<'a>(
+    table: &mut DeTable<'a>,
+    path: &KeyPath,
+    value: Value<'a>,
+) -> Result<(), Diagnostic> {
+    let Some((name, rest)) = path.split_first() else {
+        return Ok(());
+    };
     let key = Spanned::new(name.span(), Cow::Owned(name.get_ref().clone()));
     if rest.is_empty() {
         // `entry` would keep the position of an existing key in the file, so remove the key first.
         table.remove(name.get_ref().as_str());
     }
     // A number in the key path selects an entry of a list.
-    let is_index = rest.first().is_some_and(|name| name.get_ref().parse::<usize>().is_ok());
-    let missing = || if is_index { DeValue::Array(DeArray::new()) } else { DeValue::Table(DeTable::new()) };
-    let slot = table.entry(key).or_insert_with(|| Spanned::new(name.span(), missing()));
+    let is_index = rest
+        .first()
+        .is_some_and(|name| name.get_ref().parse::<usize>().is_ok());
+    let missing = || {
+        if is_index {
+            DeValue::Array(DeArray::new())
+        } else {
+            DeValue::Table(DeTable::new())
+        }
+    };
+    let slot = table
+        .entry(key)
+        .or_insert_with(|| Spanned::new(name.span(), missing()));
     set_nested_value(slot, rest, value)
 }
 
-fn set_nested_value<'a>(slot: &mut Value<'a>, path: &KeyPath, value: Value<'a>) -> Result<(), Diagnostic> {
+fn set_nested_value<'a>(
+    slot: &mut Value<'a>,
+    path: &KeyPath,
+    value: Value<'a>,
+) -> Result<(), Diagnostic> {
     let Some((name, rest)) = path.split_first() else {
         *slot = value;
         return Ok(());
@@ -113,7 +164,8 @@ fn set_nested_value<'a>(slot: &mut Value<'a>, path: &KeyPath, value: Value<'a>) 
     let entries = match slot.get_mut() {
         DeValue::Table(table) => return set_table_value(table, path, value),
         DeValue::Array(entries) => entries,
-        // `--set nodes.x=1` replaces the number `nodes` with a table, which the decoder later rejects.
+        // `--set nodes.x=1` replaces the number `nodes` with a table, which the decoder later
+        // rejects.
         _ => {
             let mut table = DeTable::new();
             set_table_value(&mut table, path, value)?;
@@ -134,6 +186,11 @@ fn set_nested_value<'a>(slot: &mut Value<'a>, path: &KeyPath, value: Value<'a>) 
     }
     let count = entries.len();
     let what = if count == 1 { "entry" } else { "entries" };
-    let label = format!("the list has {count} {what}, numbered from 0; index {count} adds an entry");
-    Err(Diagnostic::new(name.span(), format!("there is no entry {}", quote_input(name.get_ref())), label))
+    let label =
+        format!("the list has {count} {what}, numbered from 0; index {count} adds an entry");
+    Err(Diagnostic::new(
+        name.span(),
+        format!("there is no entry {}", quote_input(name.get_ref())),
+        label,
+    ))
 }

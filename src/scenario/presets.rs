@@ -113,22 +113,47 @@ pub(super) fn add_preset(sources: &mut ScenarioFiles, overrides: &[String]) {
         let (key, value) = text.split_once('=')?;
         (key.trim() == KEY).then(|| value.trim().trim_matches(['"', '\'']).to_owned())
     });
-    let in_file = |file: &SourceFile| file.find_top_level_value(KEY)?.get_ref().as_str().map(str::to_owned);
-    let name = set.or_else(|| sources.files.iter().filter(|file| file.is_text).find_map(in_file));
-    if let Some(preset) = PRESETS.iter().find(|preset| Some(preset.name) == name.as_deref()) {
+    let in_file = |file: &SourceFile| {
+        file.find_top_level_value(KEY)?
+            .get_ref()
+            .as_str()
+            .map(str::to_owned)
+    };
+    let name = set.or_else(|| {
+        sources
+            .files
+            .iter()
+            .filter(|file| file.is_text)
+            .find_map(in_file)
+    });
+    if let Some(preset) = PRESETS
+        .iter()
+        .find(|preset| Some(preset.name) == name.as_deref())
+    {
         let extended_by = sources.files[0].path.clone();
-        sources.add_file(&format!("preset {}", preset.name), preset.text, Some(extended_by), true);
+        sources.add_file(
+            &format!("preset {}", preset.name),
+            preset.text,
+            Some(extended_by),
+            true,
+        );
     }
 }
 
 impl Decoder<'_> {
     pub(super) fn is_set_by_preset(&self, table: &DecodedTable, key: &str) -> bool {
-        table.values.get(key).is_some_and(|at| self.is_in_preset(at.start))
+        table
+            .values
+            .get(key)
+            .is_some_and(|at| self.is_in_preset(at.start))
     }
 
     pub(super) fn is_in_preset(&self, offset: usize) -> bool {
         let file = self.sources.file_at_offset(offset);
-        let name = file.path.strip_prefix("preset ").filter(|_| file.extended_by.is_some());
+        let name = file
+            .path
+            .strip_prefix("preset ")
+            .filter(|_| file.extended_by.is_some());
         name.is_some_and(|name| NAMES.contains(&name))
     }
 }

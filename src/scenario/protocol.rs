@@ -4,8 +4,8 @@ use super::decode::DecodedTable;
 use super::document::DecodedNetwork;
 use super::{EffectScope, Scenario};
 use crate::base::keys::{
-    AdminCommand, AdminRequest, BugSwitch, CheckSpec, KeyKind, KeyProblem, Moment, Section, Settings,
-    Variation, format_exact_duration,
+    AdminCommand, AdminRequest, BugSwitch, CheckSpec, KeyKind, KeyProblem, Moment, Section,
+    Settings, Variation, format_exact_duration,
 };
 use crate::base::{Latency, Probability, SimDuration};
 use crate::check::{ConsistencyPromise, Level};
@@ -19,13 +19,15 @@ pub struct ProtocolSpec {
     pub name: &'static str,
     pub doc: &'static str,
     pub section: Section,
-    /// Protocol settings that swarm testing varies, with values that are valid in every combination.
+    /// Protocol settings that swarm testing varies, with values that are valid in every
+    /// combination.
     pub varies: &'static [Variation],
     pub bugs: &'static [BugSwitch],
-    /// Kinds of fault that the protocol tolerates, and that a scenario can contain without `[expect]`.
+    /// Kinds of fault that the protocol tolerates, and that a scenario can contain without
+    /// `[expect]`.
     pub survives: &'static [&'static str],
-    /// Returns all conflicts between settings of the protocol, and conflicts with other sections. The
-    /// result also contains the problems of [`ValidationContext::declare_effects`].
+    /// Returns all conflicts between settings of the protocol, and conflicts with other sections.
+    /// The result also contains the problems of [`ValidationContext::declare_effects`].
     pub validate: fn(&Settings, &ValidationContext<'_>) -> Vec<KeyProblem>,
     pub admin_commands: &'static [AdminCommand],
     /// Returns an error if an admin command can never have an effect.
@@ -40,7 +42,8 @@ pub struct ProtocolSpec {
 }
 
 impl ProtocolSpec {
-    /// Returns the critical moments that [`Key::moments`](crate::base::keys::Key::moments) declares.
+    /// Returns the critical moments that [`Key::moments`](crate::base::keys::Key::moments)
+    /// declares.
     pub fn list_moments(&self) -> impl Iterator<Item = &'static Moment> + use<> {
         self.section.keys.iter().flat_map(|key| match key.kind {
             KeyKind::Moments(moments) => moments,
@@ -58,7 +61,8 @@ pub const LINEARIZABLE_WRITES: &[ConsistencyPromise] = &[ConsistencyPromise::Lin
 pub struct SettingsValidator(pub fn(&Settings, &ValidationContext<'_>) -> Vec<KeyProblem>);
 
 impl PartialEq for SettingsValidator {
-    /// Rust cannot compare functions reliably. Scenarios of the same protocol have the same validator.
+    /// Rust cannot compare functions reliably. Scenarios of the same protocol have the same
+    /// validator.
     fn eq(&self, _: &Self) -> bool {
         true
     }
@@ -73,7 +77,8 @@ pub struct ValidationContext<'a> {
     pub disk: Option<&'a DiskConfig>,
     pub service_time: Option<SimDuration>,
     pub client_timeout: Option<SimDuration>,
-    /// Time in which the cluster must recover from faults. `None` disables the check of the recovery time.
+    /// Time in which the cluster must recover from faults. `None` disables the check of the
+    /// recovery time.
     pub max_recovery_time: Option<SimDuration>,
     /// Set only while the reader collects warnings, see [`ValidationContext::declare_effects`].
     pub effects: Option<EffectScope<'a>>,
@@ -95,18 +100,31 @@ impl RoundTripTime {
     }
 
     pub fn find_key_with_longest_delay(&self) -> &'static str {
-        let RoundTripTime { latency, transmission, sync, service, latency_key } = *self;
+        let RoundTripTime {
+            latency,
+            transmission,
+            sync,
+            service,
+            latency_key,
+        } = *self;
         // If two delays are equal, `max_by_key` returns the later one in the list.
-        let all =
-            [(service, "service_time"), (sync, "sync"), (transmission, "bandwidth"), (latency, latency_key)];
-        all.into_iter().max_by_key(|(delay, _)| *delay).map_or(latency_key, |(_, key)| key)
+        let all = [
+            (service, "service_time"),
+            (sync, "sync"),
+            (transmission, "bandwidth"),
+            (latency, latency_key),
+        ];
+        all.into_iter()
+            .max_by_key(|(delay, _)| *delay)
+            .map_or(latency_key, |(_, key)| key)
     }
 }
 
 const MATRIX: &str = "matrix";
 
 impl ValidationContext<'_> {
-    /// In a topology, `latency` is the minimum round trip to a majority. `bytes` covers request and response.
+    /// In a topology, `latency` is the minimum round trip to a majority. `bytes` covers request and
+    /// response.
     pub fn min_round_trip(&self, bytes: u64) -> Option<RoundTripTime> {
         let (network, nodes) = (self.network?, self.nodes?);
         let (sync, service) = (self.disk?.sync.min_sample(), self.service_time?);
@@ -119,31 +137,53 @@ impl ValidationContext<'_> {
         let has_link_latency = network.overrides.iter().any(|link| link.latency.is_some());
         if let Some(topology) = topology.filter(|_| !has_link_latency) {
             let latency = topology.find_min_majority_round_trip(nodes);
-            return Some(RoundTripTime { latency, transmission, sync, service, latency_key: MATRIX });
+            return Some(RoundTripTime {
+                latency,
+                transmission,
+                sync,
+                service,
+                latency_key: MATRIX,
+            });
         }
-        let base = topology
-            .map_or(network.links.latency.min_sample(), |topology| topology.find_min_node_latency(nodes));
+        let base = topology.map_or(network.links.latency.min_sample(), |topology| {
+            topology.find_min_node_latency(nodes)
+        });
         let min_latency = |link: &LinkOverride| link.latency.as_ref().map(Latency::min_sample);
         let latencies = list_effective_link_settings(network, nodes, base, min_latency);
         let latency = latencies.into_iter().min().unwrap_or_default() * 2;
-        Some(RoundTripTime { latency, transmission, sync, service, latency_key: "latency" })
+        Some(RoundTripTime {
+            latency,
+            transmission,
+            sync,
+            service,
+            latency_key: "latency",
+        })
     }
 
-    pub(super) fn find_client_setting_conflict(&self, clients: &WorkloadConfig) -> Option<KeyProblem> {
+    pub(super) fn find_client_setting_conflict(
+        &self,
+        clients: &WorkloadConfig,
+    ) -> Option<KeyProblem> {
         if let (Some(until), Some(duration)) = (clients.until, self.duration)
             && !clients.reads_back_after.is_zero()
             && until + clients.reads_back_after >= duration
         {
-            let [start, end] = [until + clients.reads_back_after, duration].map(format_exact_duration);
-            let message = format!("clients start to read back at {start}, but the run already ends at {end}");
+            let [start, end] =
+                [until + clients.reads_back_after, duration].map(format_exact_duration);
+            let message =
+                format!("clients start to read back at {start}, but the run already ends at {end}");
             return Some(KeyProblem::new("read_back_after", message).conflicting_with("duration"));
         }
         let network = self.network.filter(|_| clients.clients > 0)?;
         if network.links.loss == Probability::ALWAYS {
-            return Some(KeyProblem::new("loss", "no operation can complete: every message is lost"));
+            return Some(KeyProblem::new(
+                "loss",
+                "no operation can complete: every message is lost",
+            ));
         }
         let sites = network.topology.as_ref();
-        let by_place = sites.and_then(|sites| sites.find_min_client_round_trip(self.nodes?, clients.clients));
+        let by_place =
+            sites.and_then(|sites| sites.find_min_client_round_trip(self.nodes?, clients.clients));
         let by_link = (network.links.latency.min_sample() * 2, "latency");
         let (latency, latency_key) = by_place.map_or(by_link, |latency| (latency, MATRIX));
         let service = self.service_time?;
@@ -153,18 +193,27 @@ impl ValidationContext<'_> {
         let [min, timeout] = [latency + service, clients.timeout].map(format_exact_duration);
         let why = format!("a response takes at least {min}, but clients time out after {timeout}");
         let problem = KeyProblem::new("timeout", format!("no operation can complete: {why}"));
-        Some(problem.conflicting_with(if service > latency { "service_time" } else { latency_key }))
+        Some(problem.conflicting_with(if service > latency {
+            "service_time"
+        } else {
+            latency_key
+        }))
     }
 
-    /// Returns a problem if the cluster often needs more than `max_recovery_time` to recover from faults.
+    /// Returns a problem if the cluster often needs more than `max_recovery_time` to recover from
+    /// faults.
     pub fn check_recovery_time(&self, recovery: SimDuration) -> Option<KeyProblem> {
         let is_too_slow = self.max_recovery_time.is_some_and(|max| recovery > max);
-        is_too_slow.then(|| KeyProblem::new("within", "the cluster recovers too slowly from faults"))
+        is_too_slow
+            .then(|| KeyProblem::new("within", "the cluster recovers too slowly from faults"))
     }
 
     pub fn loses_all_messages(&self) -> bool {
-        let (Some(network), Some(nodes)) = (self.network, self.nodes) else { return false };
-        let losses = list_effective_link_settings(network, nodes, network.links.loss, |link| link.loss);
+        let (Some(network), Some(nodes)) = (self.network, self.nodes) else {
+            return false;
+        };
+        let losses =
+            list_effective_link_settings(network, nodes, network.links.loss, |link| link.loss);
         losses.iter().all(|loss| *loss == Probability::ALWAYS)
     }
 }
@@ -178,7 +227,9 @@ fn list_effective_link_settings<T>(
 ) -> Vec<T> {
     let mut values = Vec::new();
     for link in network.overrides.iter().rev() {
-        let Some(value) = value_of(link) else { continue };
+        let Some(value) = value_of(link) else {
+            continue;
+        };
         values.push(value);
         if is_override_for_all_links(link, nodes) {
             return values;
@@ -190,19 +241,32 @@ fn list_effective_link_settings<T>(
 
 /// The node lists of a link override contain no duplicates.
 fn is_override_for_all_links(link: &LinkOverride, nodes: u32) -> bool {
-    [&link.from, &link.to].into_iter().all(|listed| listed.is_empty() || listed.len() == nodes as usize)
+    [&link.from, &link.to]
+        .into_iter()
+        .all(|listed| listed.is_empty() || listed.len() == nodes as usize)
 }
 
 /// Returns the tables that apply to all links, starting with the highest precedence.
-pub(super) fn list_tables_for_all_links(network: &DecodedNetwork, nodes: Option<u32>) -> Vec<&DecodedTable> {
-    let overrides = network.config.as_ref().map_or(&[][..], |config| &config.overrides);
+pub(super) fn list_tables_for_all_links(
+    network: &DecodedNetwork,
+    nodes: Option<u32>,
+) -> Vec<&DecodedTable> {
+    let overrides = network
+        .config
+        .as_ref()
+        .map_or(&[][..], |config| &config.overrides);
     let tables = network.links.iter().zip(overrides).rev();
-    let tables = tables.filter(|(_, link)| nodes.is_some_and(|nodes| is_override_for_all_links(link, nodes)));
-    tables.map(|(table, _)| table).chain([&network.table]).collect()
+    let tables = tables
+        .filter(|(_, link)| nodes.is_some_and(|nodes| is_override_for_all_links(link, nodes)));
+    tables
+        .map(|(table, _)| table)
+        .chain([&network.table])
+        .collect()
 }
 
 impl Scenario {
-    /// Finds a conflict in a scenario that swarm testing has changed. Ignores settings that have no effect.
+    /// Finds a conflict in a scenario that swarm testing has changed. Ignores settings that have no
+    /// effect.
     pub fn find_setting_conflict(&self) -> Option<KeyProblem> {
         let context = ValidationContext {
             nodes: Some(self.nodes),
@@ -212,8 +276,9 @@ impl Scenario {
             service_time: Some(self.service_time),
             ..ValidationContext::default()
         };
-        let mut problems =
-            self.list_protocol_settings().flat_map(|own| (self.settings_check.0)(&own, &context));
+        let mut problems = self
+            .list_protocol_settings()
+            .flat_map(|own| (self.settings_check.0)(&own, &context));
         let conflict = problems.find(|problem| !problem.has_no_effect);
         conflict.or_else(|| context.find_client_setting_conflict(&self.clients))
     }
@@ -224,16 +289,29 @@ impl Scenario {
         let search = self.clients.retry.min(self.clients.timeout) * u64::from(self.nodes / 2);
         let max_recovery_time = Some(limit - search - self.disk.sync.min_sample() * 20);
         let (nodes, client_timeout) = (Some(self.nodes), Some(self.clients.timeout));
-        let context = ValidationContext { nodes, client_timeout, max_recovery_time, ..Default::default() };
-        let mut problems =
-            self.list_protocol_settings().flat_map(|own| (self.settings_check.0)(&own, &context));
+        let context = ValidationContext {
+            nodes,
+            client_timeout,
+            max_recovery_time,
+            ..Default::default()
+        };
+        let mut problems = self
+            .list_protocol_settings()
+            .flat_map(|own| (self.settings_check.0)(&own, &context));
         problems.all(|problem| problem.key != "within")
     }
 
     pub fn find_keys_without_effect(&self) -> Vec<&'static str> {
-        let context = ValidationContext { nodes: Some(self.nodes), ..ValidationContext::default() };
+        let context = ValidationContext {
+            nodes: Some(self.nodes),
+            ..ValidationContext::default()
+        };
         let problems = (self.settings_check.0)(&self.protocol_settings, &context);
-        problems.iter().filter(|problem| problem.has_no_effect).map(|problem| problem.key).collect()
+        problems
+            .iter()
+            .filter(|problem| problem.has_no_effect)
+            .map(|problem| problem.key)
+            .collect()
     }
 }
 
@@ -246,18 +324,33 @@ mod tests {
         SimDuration::from_ms(ms)
     }
 
-    fn create_network_link(from: &[u32], latency: Option<u64>, loss: Option<Probability>) -> LinkOverride {
+    fn create_network_link(
+        from: &[u32],
+        latency: Option<u64>,
+        loss: Option<Probability>,
+    ) -> LinkOverride {
         let from = from.iter().copied().map(NodeId).collect();
         let latency = latency.map(|latency| Latency::Constant(duration_from_ms(latency)));
-        LinkOverride { from, latency, loss, ..LinkOverride::default() }
+        LinkOverride {
+            from,
+            latency,
+            loss,
+            ..LinkOverride::default()
+        }
     }
 
     fn test_validation_with_link_overrides(
         overrides: Vec<LinkOverride>,
         check: impl FnOnce(&ValidationContext<'_>),
     ) {
-        let network = NetworkConfig { overrides, ..NetworkConfig::default() };
-        let disk = DiskConfig { sync: Latency::Constant(duration_from_ms(5)), ..DiskConfig::default() };
+        let network = NetworkConfig {
+            overrides,
+            ..NetworkConfig::default()
+        };
+        let disk = DiskConfig {
+            sync: Latency::Constant(duration_from_ms(5)),
+            ..DiskConfig::default()
+        };
         check(&ValidationContext {
             nodes: Some(3),
             duration: Some(duration_from_ms(1)),
@@ -288,11 +381,17 @@ mod tests {
         round_trip(vec![create_network_link(&[0], Some(50), None)], 2);
         round_trip(vec![create_network_link(&[], Some(50), None)], 100);
         round_trip(
-            vec![create_network_link(&[0, 1, 2], Some(50), None), create_network_link(&[1], Some(3), None)],
+            vec![
+                create_network_link(&[0, 1, 2], Some(50), None),
+                create_network_link(&[1], Some(3), None),
+            ],
             6,
         );
         round_trip(
-            vec![create_network_link(&[1], Some(3), None), create_network_link(&[], Some(50), None)],
+            vec![
+                create_network_link(&[1], Some(3), None),
+                create_network_link(&[], Some(50), None),
+            ],
             100,
         );
         round_trip(vec![create_network_link(&[], None, None)], 2);
@@ -306,7 +405,10 @@ mod tests {
         };
         let transmission = |overrides, expected| {
             test_validation_with_link_overrides(overrides, |context| {
-                assert_eq!(context.min_round_trip(100).unwrap().transmission, duration_from_ms(expected));
+                assert_eq!(
+                    context.min_round_trip(100).unwrap().transmission,
+                    duration_from_ms(expected)
+                );
             });
         };
         transmission(vec![link_with(&[0], 1_000)], 0);
@@ -320,8 +422,14 @@ mod tests {
         let longest = |latency, transmission, sync, service| {
             let [latency, transmission, sync, service] =
                 [latency, transmission, sync, service].map(duration_from_ms);
-            RoundTripTime { latency, transmission, sync, service, latency_key: "latency" }
-                .find_key_with_longest_delay()
+            RoundTripTime {
+                latency,
+                transmission,
+                sync,
+                service,
+                latency_key: "latency",
+            }
+            .find_key_with_longest_delay()
         };
         assert_eq!(longest(1, 1, 2, 3), "service_time");
         assert_eq!(longest(1, 1, 3, 2), "sync");
@@ -333,10 +441,15 @@ mod tests {
     #[test]
     fn network_loses_all_messages_only_if_every_link_does() {
         let all = Some(Probability::ALWAYS);
-        test_validation_with_link_overrides(vec![], |context| assert!(!context.loses_all_messages()));
-        test_validation_with_link_overrides(vec![create_network_link(&[0, 1], None, all)], |context| {
-            assert!(!context.loses_all_messages());
+        test_validation_with_link_overrides(vec![], |context| {
+            assert!(!context.loses_all_messages())
         });
+        test_validation_with_link_overrides(
+            vec![create_network_link(&[0, 1], None, all)],
+            |context| {
+                assert!(!context.loses_all_messages());
+            },
+        );
         test_validation_with_link_overrides(vec![create_network_link(&[], None, all)], |context| {
             assert!(context.loses_all_messages());
         });
@@ -344,15 +457,37 @@ mod tests {
             create_network_link(&[], None, all),
             create_network_link(&[1], None, Some(Probability::NEVER)),
         ];
-        test_validation_with_link_overrides(except_one, |context| assert!(!context.loses_all_messages()));
+        test_validation_with_link_overrides(except_one, |context| {
+            assert!(!context.loses_all_messages())
+        });
     }
 
     #[test]
     fn invalid_section_causes_no_further_errors() {
         test_validation_with_link_overrides(vec![], |context| {
-            assert_eq!(ValidationContext { network: None, ..*context }.min_round_trip(1), None);
-            assert_eq!(ValidationContext { service_time: None, ..*context }.min_round_trip(1), None);
-            assert!(!ValidationContext { nodes: None, ..*context }.loses_all_messages());
+            assert_eq!(
+                ValidationContext {
+                    network: None,
+                    ..*context
+                }
+                .min_round_trip(1),
+                None
+            );
+            assert_eq!(
+                ValidationContext {
+                    service_time: None,
+                    ..*context
+                }
+                .min_round_trip(1),
+                None
+            );
+            assert!(
+                !ValidationContext {
+                    nodes: None,
+                    ..*context
+                }
+                .loses_all_messages()
+            );
         });
     }
 }

@@ -42,7 +42,11 @@ pub fn read(source: Source<'_>, protocols: &[ProtocolSpec]) -> Result<Scenario, 
 impl<'a> Reader<'a> {
     /// Without a [`FileOpener`], scenarios cannot refer to other files.
     pub fn new(protocols: &'a [ProtocolSpec]) -> Self {
-        Reader { protocols, overrides: &[], open: &|_, _| Err("no other file can be opened here".to_owned()) }
+        Reader {
+            protocols,
+            overrides: &[],
+            open: &|_, _| Err("no other file can be opened here".to_owned()),
+        }
     }
 
     /// Applies the values of the option `--set`, such as `network.loss=0.05`.
@@ -54,14 +58,18 @@ impl<'a> Reader<'a> {
         Reader { open, ..self }
     }
 
-    /// The reader reports an invalid value only once, even if the value conflicts with other values.
+    /// The reader reports an invalid value only once, even if the value conflicts with other
+    /// values.
     pub fn read(&self, source: Source<'_>) -> Result<Scenario, Diagnostics> {
         let mut sources = self.load_files(&source)?;
         let mut contestants_at = None;
-        let (scenario, problems, warnings) = self.decode_files(&mut sources, source.name, |root, _| {
-            contestants_at = root.remove_entry(contestants::KEY).map(|(key, _)| key.span());
-            (BTreeSet::new(), None)
-        });
+        let (scenario, problems, warnings) =
+            self.decode_files(&mut sources, source.name, |root, _| {
+                contestants_at = root
+                    .remove_entry(contestants::KEY)
+                    .map(|(key, _)| key.span());
+                (BTreeSet::new(), None)
+            });
         if let Some(span) = contestants_at {
             let title = "this file contains several scenarios to compare";
             let help = "`atropos compare` runs all of them; FILE#NAME selects one".to_owned();
@@ -69,7 +77,10 @@ impl<'a> Reader<'a> {
             return Err(Diagnostics::new(sources, vec![problem]));
         }
         match scenario.filter(|_| problems.is_empty()) {
-            Some(scenario) => Ok(Scenario { warnings: warnings.locate(&sources, &[]), ..scenario }),
+            Some(scenario) => Ok(Scenario {
+                warnings: warnings.locate(&sources, &[]),
+                ..scenario
+            }),
             None => Err(Diagnostics::new(sources, problems)),
         }
     }
@@ -83,18 +94,26 @@ impl<'a> Reader<'a> {
         Ok(sources)
     }
 
-    /// `select` returns the names of all compared scenarios, and the name of the scenario to decode.
+    /// `select` returns the names of all compared scenarios, and the name of the scenario to
+    /// decode.
     pub(super) fn decode_files(
         &self,
         sources: &mut ScenarioFiles,
         name: String,
-        select: impl FnOnce(&mut DeTable<'_>, &mut Vec<Diagnostic>) -> (BTreeSet<String>, Option<String>),
+        select: impl FnOnce(
+            &mut DeTable<'_>,
+            &mut Vec<Diagnostic>,
+        ) -> (BTreeSet<String>, Option<String>),
     ) -> (Option<Scenario>, Vec<Diagnostic>, Warnings) {
-        let base_count = sources.files[1..].iter().take_while(|file| file.extended_by.is_some()).count();
+        let base_count = sources.files[1..]
+            .iter()
+            .take_while(|file| file.extended_by.is_some())
+            .count();
         let (files, others) = sources.files.split_at(1 + base_count);
         let set_values = &others[..self.overrides.len()];
         let (mut syntax, mut problems) = (SyntaxErrors::default(), Vec::new());
-        // The reader merges the scenario file after all base files, so that the scenario takes precedence.
+        // The reader merges the scenario file after all base files, so that the scenario takes
+        // precedence.
         let tables = files.iter().rev().filter(|file| file.is_text);
         let tables = tables.map(|file| syntax.parse(file, self.protocols));
         let mut root = tables.reduce(merge_tables).unwrap_or_default();
@@ -112,12 +131,25 @@ impl<'a> Reader<'a> {
         let mut decoder = Decoder::new(&root, self, sources);
         (decoder.contestants, decoder.contestant, decoder.problems) = (names, contestant, problems);
         let scenario = decoder.decode_scenario(name);
-        let scenario = scenario.map(|scenario| Scenario { overrides: self.overrides.to_vec(), ..scenario });
-        let valid = scenario.as_ref().filter(|_| decoder.problems.is_empty() && decoder.missing.is_empty());
-        let warnings = valid.map(|scenario| decoder.find_warnings(scenario)).unwrap_or_default();
+        let scenario = scenario.map(|scenario| Scenario {
+            overrides: self.overrides.to_vec(),
+            ..scenario
+        });
+        let valid = scenario
+            .as_ref()
+            .filter(|_| decoder.problems.is_empty() && decoder.missing.is_empty());
+        let warnings = valid
+            .map(|scenario| decoder.find_warnings(scenario))
+            .unwrap_or_default();
         // If a base file is unreadable, the missing keys may be in that file.
-        let missing = if sources.chain_error.is_none() { decoder.missing } else { Vec::new() };
-        decoder.problems.extend(sources.chain_error.as_deref().cloned());
+        let missing = if sources.chain_error.is_none() {
+            decoder.missing
+        } else {
+            Vec::new()
+        };
+        decoder
+            .problems
+            .extend(sources.chain_error.as_deref().cloned());
         let problems = syntax.merge_syntax_and_decoder_errors(decoder.problems, missing);
         let attachments = decoder.attachments;
         sources.files.extend(attachments);

@@ -34,14 +34,26 @@ fn declare_effects_of_clients(effects: &mut Effects<'_>) {
     let scenario = effects.scenario();
     let clients = &scenario.clients;
 
-    effects.require(clients.clients > 0, "there are no clients", WORKLOAD.into_iter().chain(MIX));
-    effects.require(clients.readers < clients.clients, "all clients are `readers`", MIX);
+    effects.require(
+        clients.clients > 0,
+        "there are no clients",
+        WORKLOAD.into_iter().chain(MIX),
+    );
+    effects.require(
+        clients.readers < clients.clients,
+        "all clients are `readers`",
+        MIX,
+    );
     effects.require(clients.keys > 1, "there is only one key", ["clients.skew"]);
 
     let stops_in_time = clients.until.is_none_or(|until| until < scenario.duration);
     let too_late = "the run ends before the clients stop: set `until` below `duration`";
     effects.require(stops_in_time, too_late, ["clients.read_back"]);
-    effects.require(stops_in_time || stops_at_recovery(effects), too_late, ["clients.until"]);
+    effects.require(
+        stops_in_time || stops_at_recovery(effects),
+        too_late,
+        ["clients.until"],
+    );
 
     let pauses = clients.open.is_none() && !clients.think.is_zero();
     effects.require(
@@ -50,13 +62,23 @@ fn declare_effects_of_clients(effects: &mut Effects<'_>) {
         ["clients.calm_share"],
     );
 
-    let asks_nearest = scenario.section_settings(&CLIENTS).text("ask").is_some_and(|ask| ask == "nearest");
+    let asks_nearest = scenario
+        .section_settings(&CLIENTS)
+        .text("ask")
+        .is_some_and(|ask| ask == "nearest");
     let no_places = "no node is nearer than another: set `clients` in `[topology]`";
-    effects.require(!asks_nearest || has_client_places(effects), no_places, ["clients.ask"]);
+    effects.require(
+        !asks_nearest || has_client_places(effects),
+        no_places,
+        ["clients.ask"],
+    );
 }
 
 fn has_client_places(effects: &Effects<'_>) -> bool {
-    effects.scenario().section_settings(&TOPOLOGY).has_key("clients")
+    effects
+        .scenario()
+        .section_settings(&TOPOLOGY)
+        .has_key("clients")
 }
 
 fn stops_at_recovery(effects: &Effects<'_>) -> bool {
@@ -115,26 +137,51 @@ fn declare_effects_of_disks_and_clocks(effects: &mut Effects<'_>) {
         ["disk.torn"],
     );
 
-    effects.require(clock.poll.is_some(), "clocks are never corrected: set `poll`", ["clock.poll_error"]);
+    effects.require(
+        clock.poll.is_some(),
+        "clocks are never corrected: set `poll`",
+        ["clock.poll_error"],
+    );
     let may_exceed_limit = clock.drift_most.is_none_or(|limit| clock.drift > limit)
         || clock.poll.is_some()
         || effects.may_inject(&["drift_clock"]);
     let below_limit = "no clock drifts by more: raise `drift`, or add the fault `drift_clock`";
-    effects.require(may_exceed_limit, below_limit, ["clock.max_drift", "clock.drift_most"]);
+    effects.require(
+        may_exceed_limit,
+        below_limit,
+        ["clock.max_drift", "clock.drift_most"],
+    );
 }
 
 fn declare_effects_of_checks(effects: &mut Effects<'_>) {
     let scenario = effects.scenario();
 
     let no_history = "there are no clients, so the history is empty";
-    effects.require(scenario.clients.clients > 0, no_history, ["check.measure", "check.stop_at_violation"]);
+    effects.require(
+        scenario.clients.clients > 0,
+        no_history,
+        ["check.measure", "check.stop_at_violation"],
+    );
 
     let runs_to_end = "with `clients.until`, a run never ends early";
-    effects.require(scenario.clients.until.is_none(), runs_to_end, ["liveness.stop_at_recovery"]);
-    effects.require(scenario.nodes > 2, "a majority needs all nodes of this cluster", ["liveness.core"]);
+    effects.require(
+        scenario.clients.until.is_none(),
+        runs_to_end,
+        ["liveness.stop_at_recovery"],
+    );
+    effects.require(
+        scenario.nodes > 2,
+        "a majority needs all nodes of this cluster",
+        ["liveness.core"],
+    );
 
-    let is_replaced = "the scenario overrides the latency for which it was set, so the default limit applies";
-    effects.require(scenario.liveness.within.is_some(), is_replaced, ["liveness.within"]);
+    let is_replaced =
+        "the scenario overrides the latency for which it was set, so the default limit applies";
+    effects.require(
+        scenario.liveness.within.is_some(),
+        is_replaced,
+        ["liveness.within"],
+    );
 }
 
 fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) {
@@ -142,11 +189,21 @@ fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) 
     let has_moments = protocol.list_moments().next().is_some();
 
     let is_off = "swarm testing is off: set `chance` in `[swarm]` above 0";
-    let keys = ["swarm.strength", "swarm.kinds", "swarm.moments", "swarm.settings", "swarm.clients"];
+    let keys = [
+        "swarm.strength",
+        "swarm.kinds",
+        "swarm.moments",
+        "swarm.settings",
+        "swarm.clients",
+    ];
     effects.require(has_swarm, is_off, keys);
     effects.require(has_swarm || !has_moments, is_off, ["moments"]);
 
-    effects.require(has_moments, "the protocol declares no critical moments", ["swarm.moments"]);
+    effects.require(
+        has_moments,
+        "the protocol declares no critical moments",
+        ["swarm.moments"],
+    );
     effects.require(
         !protocol.varies.is_empty(),
         "the protocol declares no settings to vary",

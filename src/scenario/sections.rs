@@ -20,18 +20,20 @@ pub const TOP: Section = Section {
     keys: keys! {
         /// One or two sentences that describe what the scenario shows.
         description = None, KeyKind::Text;
-        /// Path of the base scenario, relative to the folder of this file. Keys in this file override the
-        /// same keys of the base scenario. Lists and `[expect]` in this file replace those of the base
-        /// scenario completely.
+        /// Path of the base scenario, relative to the folder of this file. Keys in this file
+        /// override the same keys of the base scenario. Lists and `[expect]` in this file replace
+        /// those of the base scenario completely.
         extends = None, KeyKind::Text;
-        /// Predefined settings that the scenario can override. Some presets have a network and disks without
-        /// faults, and other presets inject random faults.
+        /// Predefined settings that the scenario can override. Some presets have a network and
+        /// disks without faults, and other presets inject random faults.
         preset = None, KeyKind::Choice(&NAMES);
-        /// Protocol that the nodes run. The settings of a protocol are in the section with its name.
+        /// Protocol that the nodes run. The settings of a protocol are in the section with its
+        /// name.
         protocol = None, KeyKind::Name(ScenarioItem::Protocol);
-        /// Seed of the run. A seed on the command line overrides the key `seed`. A seed from a guided sweep
-        /// can have forks: with "0x2a+0x77@1.5s", the seed changes from 0x2a to 0x77 after 1.5 s. With swarm
-        /// testing, a fork also adds faults and shortens the run. A fork after the end of the run has no effect.
+        /// Seed of the run. A seed on the command line overrides the key `seed`. A seed from a
+        /// guided sweep can have forks: with "0x2a+0x77@1.5s", the seed changes from 0x2a to 0x77
+        /// after 1.5 s. With swarm testing, a fork also adds faults and shortens the run. A fork
+        /// after the end of the run has no effect.
         seed = 0, KeyKind::Seed;
         /// Duration of the run in simulated time.
         duration = "60s", KeyKind::Duration { min: SimDuration::from_ns(1), max: YEAR };
@@ -46,8 +48,8 @@ pub const NODE: Section = Section {
     name: "node",
     doc: "Processing time of the nodes.",
     keys: keys! {
-        /// Time that a node takes to handle an event, such as a message or a timer. While a node handles an
-        /// event, further events wait in the node's inbox.
+        /// Time that a node takes to handle an event, such as a message or a timer. While a node
+        /// handles an event, further events wait in the node's inbox.
         service_time = "0s", KeyKind::Duration { min: SimDuration::ZERO, max: SimDuration::from_secs(3_600) };
     },
 };
@@ -66,26 +68,28 @@ settings! {
     pub struct Limits {
         /// Maximum number of events in a run.
         pub events: u64 = 50_000_000, EVENTS;
-        /// Maximum number of events at the same simulated time. If simulated time no longer advances, the run
-        /// ends after at most twice `events_at_once` events.
+        /// Maximum number of events at the same simulated time. If simulated time no longer
+        /// advances, the run ends after at most twice `events_at_once` events.
         pub events_at_once: u64 = 5_000_000, EVENTS;
-        /// Maximum number of pending events, such as messages in transit. Even with a higher limit, a run
-        /// ends at about 12 million pending events.
+        /// Maximum number of pending events, such as messages in transit. Even with a higher limit,
+        /// a run ends at about 12 million pending events.
         pub pending: u64 = 4_000_000, EVENTS;
         // For each operation, the history and its check need as much memory as three nodes.
-        /// Maximum number of client operations in a run. Each operation uses memory in the history, on every
-        /// node and on every simulated disk. The default maximum is 15,000,000 / (`nodes` + 3). For five
-        /// nodes, the default maximum is 1,875,000 operations, which need one to two gigabytes of memory.
+        /// Maximum number of client operations in a run. Each operation uses memory in the history,
+        /// on every node and on every simulated disk. The default maximum is 15,000,000 /
+        /// (`nodes` + 3). For five nodes, the default maximum is 1,875,000 operations, which need
+        /// one to two gigabytes of memory.
         pub operations: u64 = 15_000_000 / (u64::from(nodes) + 3), KeyKind::count(1..=u64::MAX, "operations");
-        /// Maximum size of a single message with all its lists and texts, by default 64 MiB. The limit
-        /// applies to the content of a message, not to the size that the protocol declares.
+        /// Maximum size of a single message with all its lists and texts, by default 64 MiB. The
+        /// limit applies to the content of a message, not to the size that the protocol declares.
         pub message_bytes: u64 = 64 << 20, BYTES;
         /// Maximum total size of all messages in transit, by default 1 GiB.
         pub transit_bytes: u64 = 1 << 30, BYTES;
-        /// Maximum memory of the whole program, including the state and the disks of all nodes. The default is
-        /// three quarters of the memory of the machine or container, and at most half of `ulimit -v`. This limit
-        /// works only on Linux. The program measures its memory every few milliseconds, so two runs of a seed
-        /// can end at different events. If a sweep exceeds the limit, other runs in progress can end too.
+        /// Maximum memory of the whole program, including the state and the disks of all nodes. The
+        /// default is three quarters of the memory of the machine or container, and at most half of
+        /// `ulimit -v`. This limit works only on Linux. The program measures its memory every few
+        /// milliseconds, so two runs of a seed can end at different events. If a sweep exceeds the
+        /// limit, other runs in progress can end too.
         pub memory_bytes: Option<u64> = None, BYTES;
     }
     pub(super) fn from_settings(settings: &Settings, nodes: u32) -> Self;
@@ -98,14 +102,21 @@ pub const COMPARE: Section = Section {
     name: "compare",
     doc: "Settings of `atropos compare`.",
     keys: keys! {
-        /// Warm-up time at the start of each run. A comparison ignores operations that begin during the
-        /// warm-up. By default, the warm-up lasts for a tenth of `duration`.
+        /// Warm-up time at the start of each run. A comparison ignores operations that begin during
+        /// the warm-up. By default, the warm-up lasts for a tenth of `duration`.
         warmup = None, KeyKind::Duration { min: SimDuration::ZERO, max: YEAR };
     },
 };
 
 /// Keys and sections that all contestants share, so that their runs are comparable.
-pub const SHARED: [&str; 6] = ["seed", "duration", "extends", "preset", COMPARE.name, "contestant"];
+pub const SHARED: [&str; 6] = [
+    "seed",
+    "duration",
+    "extends",
+    "preset",
+    COMPARE.name,
+    "contestant",
+];
 
 pub const CONTESTANT: Section = Section {
     name: "contestant",
@@ -113,8 +124,8 @@ pub const CONTESTANT: Section = Section {
           differences from the rest of the file, such as its protocol or the table `[contestant.network]`. \
           All contestants share `duration`, `seed`, `extends`, `preset` and `[compare]`.",
     keys: keys! {
-        /// Name of the contestant, which can contain letters, digits, `-`, `_`, `.` and `+`. The default name
-        /// is the name of the protocol.
+        /// Name of the contestant, which can contain letters, digits, `-`, `_`, `.` and `+`. The
+        /// default name is the name of the protocol.
         name = None, KeyKind::Text;
     },
 };
@@ -136,26 +147,62 @@ pub enum SectionRepetition {
 impl ScenarioSection {
     pub fn header(&self) -> String {
         let name = self.section.name;
-        if self.repeats == SectionRepetition::Always { format!("[[{name}]]") } else { format!("[{name}]") }
+        if self.repeats == SectionRepetition::Always {
+            format!("[[{name}]]")
+        } else {
+            format!("[{name}]")
+        }
     }
 }
 
 /// Lists all sections in the order of the documentation.
 pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
-    let once = |section| ScenarioSection { section, repeats: SectionRepetition::Never };
-    let many = |section| ScenarioSection { section, repeats: SectionRepetition::Always };
-    let mut all = vec![once(TOP), once(network::SECTION), many(network::LINK_SECTION)];
-    all.extend([once(network::topology::SECTION), many(network::topology::ROUTE_SECTION)]);
-    all.extend([once(storage::SECTION), once(clocks::SECTION), once(NODE), once(workload::SECTION)]);
+    let once = |section| ScenarioSection {
+        section,
+        repeats: SectionRepetition::Never,
+    };
+    let many = |section| ScenarioSection {
+        section,
+        repeats: SectionRepetition::Always,
+    };
+    let mut all = vec![
+        once(TOP),
+        once(network::SECTION),
+        many(network::LINK_SECTION),
+    ];
+    all.extend([
+        once(network::topology::SECTION),
+        many(network::topology::ROUTE_SECTION),
+    ]);
+    all.extend([
+        once(storage::SECTION),
+        once(clocks::SECTION),
+        once(NODE),
+        once(workload::SECTION),
+    ]);
     all.extend(protocols.iter().map(|protocol| once(protocol.section)));
-    all.extend([many(NODE_SETTINGS), many(faults::SECTION), once(SWARM), once(LIVENESS), once(CHECK)]);
-    all.push(ScenarioSection { section: EXPECT, repeats: SectionRepetition::Maybe });
+    all.extend([
+        many(NODE_SETTINGS),
+        many(faults::SECTION),
+        once(SWARM),
+        once(LIVENESS),
+        once(CHECK),
+    ]);
+    all.push(ScenarioSection {
+        section: EXPECT,
+        repeats: SectionRepetition::Maybe,
+    });
     all.extend([once(COMPARE), many(CONTESTANT), once(LIMITS)]);
     all
 }
 
 /// If a protocol had a reserved name, its section would conflict with a key or another section.
 pub fn is_reserved_name(name: &str, protocols: &[ProtocolSpec]) -> bool {
-    [TOP, CONTESTANT].iter().flat_map(|section| section.keys).any(|key| key.name == name)
-        || list_sections(protocols).iter().any(|entry| entry.section.name == name)
+    [TOP, CONTESTANT]
+        .iter()
+        .flat_map(|section| section.keys)
+        .any(|key| key.name == name)
+        || list_sections(protocols)
+            .iter()
+            .any(|entry| entry.section.name == name)
 }

@@ -16,7 +16,8 @@ const MAX_BYTES: usize = 1 << 20;
 const MAX_CHAIN: usize = 16;
 const MAX_ATTACHMENTS: usize = 64;
 
-/// The files are the scenario, base files, preset, `--set` values and referenced files, in this order.
+/// The files are the scenario, base files, preset, `--set` values and referenced files, in this
+/// order.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(super) struct ScenarioFiles {
     pub(super) files: Vec<SourceFile>,
@@ -39,7 +40,8 @@ impl SourceFile {
         span.start + self.start..span.end + self.start
     }
 
-    /// Errors can point to the end of a file, so the position after the last byte also belongs to that file.
+    /// Errors can point to the end of a file, so the position after the last byte also belongs to
+    /// that file.
     fn start_of_next_file(&self) -> usize {
         self.start + self.text.len() + 1
     }
@@ -48,16 +50,31 @@ impl SourceFile {
         if !self.text.contains(key) {
             return None;
         }
-        DeTable::parse_recoverable(&self.text).0.into_inner().remove(key)
+        DeTable::parse_recoverable(&self.text)
+            .0
+            .into_inner()
+            .remove(key)
     }
 }
 
 impl ScenarioFiles {
-    pub(super) fn load_files(source: &Source<'_>, open: FileOpener<'_>) -> Result<Self, Diagnostics> {
+    pub(super) fn load_files(
+        source: &Source<'_>,
+        open: FileOpener<'_>,
+    ) -> Result<Self, Diagnostics> {
         let (text, problem) = decode_scenario_text(source.text);
         let path = source.path.to_owned();
-        let root = SourceFile { path, text, start: 0, extended_by: None, is_text: problem.is_none() };
-        let mut sources = ScenarioFiles { files: vec![root], chain_error: None };
+        let root = SourceFile {
+            path,
+            text,
+            start: 0,
+            extended_by: None,
+            is_text: problem.is_none(),
+        };
+        let mut sources = ScenarioFiles {
+            files: vec![root],
+            chain_error: None,
+        };
         if let Some(problem) = problem {
             return Err(Diagnostics::new(sources, vec![problem]));
         }
@@ -67,10 +84,20 @@ impl ScenarioFiles {
                 Err(problem) => sources.chain_error = Some(Box::new(problem)),
                 Ok(Some(Opened { path, text })) => {
                     let (text, problem) = decode_scenario_text(&text);
-                    sources.add_file(&path, &text, Some(sources.last_file().path.clone()), problem.is_none());
-                    let span = |problem: &Diagnostic| sources.last_file().offset_span(&problem.span);
-                    sources.chain_error =
-                        problem.map(|problem| Box::new(Diagnostic { span: span(&problem), ..problem }));
+                    sources.add_file(
+                        &path,
+                        &text,
+                        Some(sources.last_file().path.clone()),
+                        problem.is_none(),
+                    );
+                    let span =
+                        |problem: &Diagnostic| sources.last_file().offset_span(&problem.span);
+                    sources.chain_error = problem.map(|problem| {
+                        Box::new(Diagnostic {
+                            span: span(&problem),
+                            ..problem
+                        })
+                    });
                 }
             }
         }
@@ -79,37 +106,69 @@ impl ScenarioFiles {
 
     fn open_next_base_file(&self, open: FileOpener<'_>) -> Result<Option<Opened>, Diagnostic> {
         let last = self.last_file();
-        let Some(value) = last.find_top_level_value(EXTENDS) else { return Ok(None) };
+        let Some(value) = last.find_top_level_value(EXTENDS) else {
+            return Ok(None);
+        };
         let span = last.offset_span(&value.span());
         let base = match value.get_ref() {
             DeValue::String(path) if path.is_empty() => {
                 let title = format!("invalid value for `{EXTENDS}`");
-                return Err(Diagnostic::new(span, title, "expected a file, found an empty text"));
+                return Err(Diagnostic::new(
+                    span,
+                    title,
+                    "expected a file, found an empty text",
+                ));
             }
             DeValue::String(path) => path,
             other => {
                 let found = describe_value(other);
-                let label = format!("expected a file in quotes, such as \"base.toml\", found {found}");
-                return Err(Diagnostic::new(span, format!("wrong type for `{EXTENDS}`"), label));
+                let label =
+                    format!("expected a file in quotes, such as \"base.toml\", found {found}");
+                return Err(Diagnostic::new(
+                    span,
+                    format!("wrong type for `{EXTENDS}`"),
+                    label,
+                ));
             }
         };
         let title = format!("cannot read {}", quote_input(base));
-        let opened = open(base, &last.path).map_err(|why| Diagnostic::new(span.clone(), title, why))?;
+        let opened =
+            open(base, &last.path).map_err(|why| Diagnostic::new(span.clone(), title, why))?;
         if self.files.iter().any(|file| file.path == opened.path) {
             let label = "this file is already in the chain of base files";
-            return Err(Diagnostic::new(span, "a scenario cannot extend itself", label));
+            return Err(Diagnostic::new(
+                span,
+                "a scenario cannot extend itself",
+                label,
+            ));
         }
         if self.files.len() >= MAX_CHAIN {
             let label = format!("expected a chain of at most {MAX_CHAIN} files");
-            return Err(Diagnostic::new(span, "too many files extend one another", label));
+            return Err(Diagnostic::new(
+                span,
+                "too many files extend one another",
+                label,
+            ));
         }
         Ok(Some(opened))
     }
 
-    pub(super) fn add_file(&mut self, path: &str, text: &str, extended_by: Option<String>, is_text: bool) {
+    pub(super) fn add_file(
+        &mut self,
+        path: &str,
+        text: &str,
+        extended_by: Option<String>,
+        is_text: bool,
+    ) {
         let (path, text) = (path.to_owned(), text.to_owned());
         let start = self.last_file().start_of_next_file();
-        self.files.push(SourceFile { path, text, start, extended_by, is_text });
+        self.files.push(SourceFile {
+            path,
+            text,
+            start,
+            extended_by,
+            is_text,
+        });
     }
 
     pub(super) fn last_file(&self) -> &SourceFile {
@@ -128,14 +187,20 @@ impl ScenarioFiles {
 
     /// A scenario overrides its base files, and the command line overrides all files.
     pub(super) fn takes_precedence(&self, upper: &Span, lower: &Span) -> bool {
-        let layer = |at: usize| (!self.is_from_command_line(at), self.file_at_offset(at).start);
+        let layer = |at: usize| {
+            (
+                !self.is_from_command_line(at),
+                self.file_at_offset(at).start,
+            )
+        };
         layer(upper.start) < layer(lower.start)
     }
 }
 
 fn check_file_size(bytes: &[u8]) -> Option<Diagnostic> {
     let label = format!("expected at most {MAX_BYTES} bytes, found {}", bytes.len());
-    (bytes.len() > MAX_BYTES).then(|| Diagnostic::new(0..0, "this file is too large for a scenario", label))
+    (bytes.len() > MAX_BYTES)
+        .then(|| Diagnostic::new(0..0, "this file is too large for a scenario", label))
 }
 
 /// Replaces invalid bytes with the Unicode replacement character.
@@ -153,7 +218,10 @@ fn decode_scenario_text(bytes: &[u8]) -> (String, Option<Diagnostic>) {
         Ok(text) => (text.to_owned(), None),
         Err(error) => {
             let at = error.valid_up_to();
-            let label = format!("expected UTF-8, found the byte {:#04x} at offset {at}", bytes[at]);
+            let label = format!(
+                "expected UTF-8, found the byte {:#04x} at offset {at}",
+                bytes[at]
+            );
             let width = char::REPLACEMENT_CHARACTER.len_utf8();
             let problem = Diagnostic::new(at..at + width, "this file is not text", label);
             (String::from_utf8_lossy(bytes).into_owned(), Some(problem))
@@ -162,10 +230,18 @@ fn decode_scenario_text(bytes: &[u8]) -> (String, Option<Diagnostic>) {
 }
 
 impl Decoder<'_> {
-    pub(super) fn read_referenced_file(&mut self, value: &Value<'_>, name: &str) -> Option<SourceFile> {
+    pub(super) fn read_referenced_file(
+        &mut self,
+        value: &Value<'_>,
+        name: &str,
+    ) -> Option<SourceFile> {
         let file = self.open_referenced_file(name, value.span().start);
         if let Err(why) = &file {
-            self.add_error(value.span(), format!("cannot read {}", quote_input(name)), why);
+            self.add_error(
+                value.span(),
+                format!("cannot read {}", quote_input(name)),
+                why,
+            );
         }
         file.ok()
     }
@@ -175,11 +251,17 @@ impl Decoder<'_> {
             return Err("expected a file, found an empty text".to_owned());
         }
         let opened = (self.open)(name, &self.sources.file_at_offset(at).path)?;
-        if let Some(known) = self.attachments.iter().find(|known| known.path == opened.path) {
+        if let Some(known) = self
+            .attachments
+            .iter()
+            .find(|known| known.path == opened.path)
+        {
             return Ok(known.clone());
         }
         if self.attachments.len() >= MAX_ATTACHMENTS {
-            return Err(format!("expected at most {MAX_ATTACHMENTS} files beside a scenario"));
+            return Err(format!(
+                "expected at most {MAX_ATTACHMENTS} files beside a scenario"
+            ));
         }
         if let Some(problem) = check_file_size(&opened.text) {
             return Err(format!("{}: {}", problem.title, problem.label));
@@ -189,8 +271,18 @@ impl Decoder<'_> {
             // The digest of a file includes the byte order mark.
             text.insert(0, '\u{feff}');
         }
-        let start = self.attachments.last().unwrap_or(self.sources.last_file()).start_of_next_file();
-        let file = SourceFile { path: opened.path, text, start, extended_by: None, is_text: true };
+        let start = self
+            .attachments
+            .last()
+            .unwrap_or(self.sources.last_file())
+            .start_of_next_file();
+        let file = SourceFile {
+            path: opened.path,
+            text,
+            start,
+            extended_by: None,
+            is_text: true,
+        };
         self.attachments.push(file.clone());
         Ok(file)
     }

@@ -22,35 +22,60 @@ pub(super) struct SyntaxErrors {
 }
 
 impl SyntaxErrors {
-    pub(super) fn parse<'a>(&mut self, file: &'a SourceFile, protocols: &[ProtocolSpec]) -> DeTable<'a> {
+    pub(super) fn parse<'a>(
+        &mut self,
+        file: &'a SourceFile,
+        protocols: &[ProtocolSpec],
+    ) -> DeTable<'a> {
         let text = &file.text;
         let (table, errors) = DeTable::parse_recoverable(text);
-        let (duplicates, mut malformed): (Vec<Error>, Vec<Error>) =
-            errors.into_iter().partition(|error| error.message() == "duplicate key");
+        let (duplicates, mut malformed): (Vec<Error>, Vec<Error>) = errors
+            .into_iter()
+            .partition(|error| error.message() == "duplicate key");
         for error in duplicates {
-            let (span, title) = (locate_syntax_error(&error), "this key or section occurs twice");
+            let (span, title) = (
+                locate_syntax_error(&error),
+                "this key or section occurs twice",
+            );
             let help = explain_duplicate_key(text.get(span.clone()).unwrap_or_default());
-            let problem = Diagnostic::new(file.offset_span(&span), title, error.message()).with_help(help);
-            // Finding the first occurrence of a duplicate key is slow, so only printed errors show it.
+            let problem =
+                Diagnostic::new(file.offset_span(&span), title, error.message()).with_help(help);
+            // Finding the first occurrence of a duplicate key is slow, so only printed errors show
+            // it.
             let is_rendered = self.duplicate_keys.len() < MAX_RENDERED;
-            let first = is_rendered.then(|| find_first_occurrence_of_key(text, table.get_ref(), &span));
+            let first =
+                is_rendered.then(|| find_first_occurrence_of_key(text, table.get_ref(), &span));
             let note = "the first occurrence is here".to_owned();
-            let related = first.flatten().map(|first| Box::new((file.offset_span(&first), note)));
+            let related = first
+                .flatten()
+                .map(|first| Box::new((file.offset_span(&first), note)));
             self.duplicate_keys.push(Diagnostic { related, ..problem });
         }
         // The parser may report the same error twice for one line.
         malformed.dedup_by(|next, error| {
-            let between = text.get(locate_syntax_error(error).start..locate_syntax_error(next).start);
-            error.message() == next.message() && between.is_some_and(|between| !between.contains('\n'))
+            let between =
+                text.get(locate_syntax_error(error).start..locate_syntax_error(next).start);
+            error.message() == next.message()
+                && between.is_some_and(|between| !between.contains('\n'))
         });
         for error in &malformed {
             let span = file.offset_span(&locate_syntax_error(error));
             let is_rendered = self.malformed.len() < MAX_RENDERED;
-            let help = is_rendered.then(|| explain_missing_quotes(text, error, protocols)).flatten();
-            self.malformed.push(Diagnostic::new(span, "this is not TOML", error.message()).with_help(help));
+            let help = is_rendered
+                .then(|| explain_missing_quotes(text, error, protocols))
+                .flatten();
+            self.malformed
+                .push(Diagnostic::new(span, "this is not TOML", error.message()).with_help(help));
         }
-        let starts = malformed.iter().map(|error| locate_syntax_error(error).start).collect();
-        self.broken_lines.extend(find_malformed_lines(text, starts).iter().map(|at| file.offset_span(at)));
+        let starts = malformed
+            .iter()
+            .map(|error| locate_syntax_error(error).start)
+            .collect();
+        self.broken_lines.extend(
+            find_malformed_lines(text, starts)
+                .iter()
+                .map(|at| file.offset_span(at)),
+        );
         offset_table_spans(table.into_inner(), file.start)
     }
 
@@ -84,15 +109,22 @@ fn locate_syntax_error(error: &Error) -> Span {
 fn explain_missing_quotes(text: &str, error: &Error, protocols: &[ProtocolSpec]) -> Option<String> {
     // For an unquoted word that begins with `f` or `t`, the TOML parser reports an invalid boolean.
     let reason = error.message();
-    let is_word = reason.starts_with("string values must be quoted") || reason.starts_with("invalid boolean");
+    let is_word =
+        reason.starts_with("string values must be quoted") || reason.starts_with("invalid boolean");
     let span = error.span().filter(|_| is_word)?;
-    let word = text.get(span.clone()).filter(|word| !word.contains(is_invisible))?.trim();
+    let word = text
+        .get(span.clone())
+        .filter(|word| !word.contains(is_invisible))?
+        .trim();
     if word.is_empty() || word.len() > MAX_WORD_LENGTH {
         return None;
     }
     let mut help = format!("text needs quotes: {word:?}");
     if let Some((key, kind)) = find_key_before_value(text.get(..span.start)?, protocols) {
-        let is_number = matches!(kind, KeyKind::Count { .. } | KeyKind::Probability | KeyKind::Float { .. });
+        let is_number = matches!(
+            kind,
+            KeyKind::Count { .. } | KeyKind::Probability | KeyKind::Float { .. }
+        );
         if is_number || matches!(kind, KeyKind::Node | KeyKind::Nodes | KeyKind::Names(_)) {
             help += &format!("; `{key}` is a {}", kind.name());
         } else if kind == KeyKind::Bool {
@@ -102,28 +134,56 @@ fn explain_missing_quotes(text: &str, error: &Error, protocols: &[ProtocolSpec])
     Some(help)
 }
 
-fn find_key_before_value<'a>(text: &'a str, protocols: &[ProtocolSpec]) -> Option<(&'a str, KeyKind)> {
-    let path = text.rsplit('\n').next()?.trim_end().strip_suffix('=')?.trim();
-    let header = text.lines().rev().find(|line| line.trim_start().starts_with('[')).unwrap_or_default();
-    let header = header.trim_start().trim_start_matches('[').split(']').next()?.trim();
+fn find_key_before_value<'a>(
+    text: &'a str,
+    protocols: &[ProtocolSpec],
+) -> Option<(&'a str, KeyKind)> {
+    let path = text
+        .rsplit('\n')
+        .next()?
+        .trim_end()
+        .strip_suffix('=')?
+        .trim();
+    let header = text
+        .lines()
+        .rev()
+        .find(|line| line.trim_start().starts_with('['))
+        .unwrap_or_default();
+    let header = header
+        .trim_start()
+        .trim_start_matches('[')
+        .split(']')
+        .next()?
+        .trim();
     let (parent, name) = path.rsplit_once('.').unwrap_or(("", path));
     let section = if header.is_empty() { parent } else { header };
-    let entries = list_sections(protocols).into_iter().filter(|entry| entry.section.name == section);
+    let entries = list_sections(protocols)
+        .into_iter()
+        .filter(|entry| entry.section.name == section);
     let kinds = list_schedulable_fault_kinds().filter(|_| section == FAULTS.name);
-    let mut keys = entries.flat_map(|entry| entry.section.keys).chain(kinds.flat_map(|kind| kind.keys));
-    keys.find(|key| key.name == name).map(|key| (name, key.kind))
+    let mut keys = entries
+        .flat_map(|entry| entry.section.keys)
+        .chain(kinds.flat_map(|kind| kind.keys));
+    keys.find(|key| key.name == name)
+        .map(|key| (name, key.kind))
 }
 
 fn explain_duplicate_key(name: &str) -> String {
-    let lists = list_sections(&[]).into_iter().filter(|entry| entry.repeats != SectionRepetition::Never);
+    let lists = list_sections(&[])
+        .into_iter()
+        .filter(|entry| entry.repeats != SectionRepetition::Never);
     let mut named = lists.filter(|entry| entry.section.name.rsplit('.').next() == Some(name));
     match named.next() {
-        Some(entry) => format!("for several tables, write `[[{}]]` above each", entry.section.name),
+        Some(entry) => format!(
+            "for several tables, write `[[{}]]` above each",
+            entry.section.name
+        ),
         None => "a key or section can occur only once".to_owned(),
     }
 }
 
-/// Returns `None` for a dotted key such as `network.loss`, because other tables can also contain `loss`.
+/// Returns `None` for a dotted key such as `network.loss`, because other tables can also contain
+/// `loss`.
 fn find_first_occurrence_of_key(text: &str, table: &DeTable<'_>, second: &Span) -> Option<Span> {
     if text.get(..second.start)?.ends_with('.') {
         return None;
@@ -133,7 +193,8 @@ fn find_first_occurrence_of_key(text: &str, table: &DeTable<'_>, second: &Span) 
     while let Some(table) = tables.pop() {
         for (name, value) in table {
             let span = name.span();
-            let is_same = text.get(span.clone()) == text.get(second.clone()) && span.end <= second.start;
+            let is_same =
+                text.get(span.clone()) == text.get(second.clone()) && span.end <= second.start;
             if is_same && found.as_ref().is_none_or(|found| found.start < span.start) {
                 found = Some(span);
             }
@@ -147,7 +208,11 @@ fn find_first_occurrence_of_key(text: &str, table: &DeTable<'_>, second: &Span) 
 
 /// For a duplicate section, the parser does not report the position of the first header.
 fn find_first_section_header(text: &str, second: &Span) -> Option<Span> {
-    let line = text.get(find_line_range(text, second.start).start..)?.lines().next()?.trim();
+    let line = text
+        .get(find_line_range(text, second.start).start..)?
+        .lines()
+        .next()?
+        .trim();
     let mut start = 0;
     for earlier in text.get(..second.start)?.split_inclusive('\n') {
         if line.starts_with('[') && earlier.trim() == line {
@@ -167,7 +232,10 @@ fn find_malformed_lines(text: &str, mut starts: Vec<usize>) -> Vec<Span> {
     for start in starts {
         if lines.last().is_none_or(|last| start >= last.end) {
             let mut line = find_line_range(text, start);
-            if text[line.start..].trim_start_matches([' ', '\t']).starts_with('[') {
+            if text[line.start..]
+                .trim_start_matches([' ', '\t'])
+                .starts_with('[')
+            {
                 line.end = text.len() + 1;
             }
             lines.push(line);
@@ -179,8 +247,14 @@ fn find_malformed_lines(text: &str, mut starts: Vec<usize>) -> Vec<Span> {
 fn find_line_range(text: &str, at: usize) -> Span {
     let bytes = text.as_bytes();
     let at = at.min(bytes.len());
-    let start = bytes[..at].iter().rposition(|&byte| byte == b'\n').map_or(0, |newline| newline + 1);
-    let end = bytes[at..].iter().position(|&byte| byte == b'\n').map_or(bytes.len(), |length| at + length);
+    let start = bytes[..at]
+        .iter()
+        .rposition(|&byte| byte == b'\n')
+        .map_or(0, |newline| newline + 1);
+    let end = bytes[at..]
+        .iter()
+        .position(|&byte| byte == b'\n')
+        .map_or(bytes.len(), |length| at + length);
     start..end + 1
 }
 
@@ -192,16 +266,20 @@ const EXCLUSIVE_CLIENT_KEYS: [(&str, &[&str]); 4] = [
     ("ask", &["balance", "balance_decay"]),
 ];
 
-/// Merges sections key by key. Replaces lists, single values and `[expect]` as a whole. A key of `upper` also
-/// replaces the keys of `base` that conflict with it.
+/// Merges sections key by key. Replaces lists, single values and `[expect]` as a whole. A key of
+/// `upper` also replaces the keys of `base` that conflict with it.
 pub(super) fn merge_tables<'a>(mut base: DeTable<'a>, upper: DeTable<'a>) -> DeTable<'a> {
     for (name, mut value) in upper {
         // `insert` would keep the old position of an existing key, so remove the key first.
-        let lower = base.remove(name.get_ref().as_ref()).map(Spanned::into_inner);
+        let lower = base
+            .remove(name.get_ref().as_ref())
+            .map(Spanned::into_inner);
         let lower = lower.filter(|_| name.get_ref() != sections::EXPECT.name);
         if let (Some(DeValue::Table(mut lower)), DeValue::Table(upper)) = (lower, value.get_mut()) {
             if name.get_ref() == CLIENTS.name {
-                let written = EXCLUSIVE_CLIENT_KEYS.iter().filter(|(key, _)| upper.contains_key(*key));
+                let written = EXCLUSIVE_CLIENT_KEYS
+                    .iter()
+                    .filter(|(key, _)| upper.contains_key(*key));
                 for conflicting in written.flat_map(|(_, others)| *others) {
                     lower.remove(*conflicting);
                 }
@@ -220,7 +298,10 @@ fn offset_table_spans(table: DeTable<'_>, offset: usize) -> DeTable<'_> {
         let span = name.span();
         Spanned::new(span.start + offset..span.end + offset, name.into_inner())
     };
-    table.into_iter().map(|(name, value)| (shift_name(name), offset_value_spans(value, offset))).collect()
+    table
+        .into_iter()
+        .map(|(name, value)| (shift_name(name), offset_value_spans(value, offset)))
+        .collect()
 }
 
 pub(super) fn offset_value_spans(value: Value<'_>, offset: usize) -> Value<'_> {
@@ -235,7 +316,9 @@ pub(super) fn offset_value_spans(value: Value<'_>, offset: usize) -> Value<'_> {
 
 /// In JSON, `nan` and `inf` become null, and dates become text.
 pub fn convert_toml_to_json(text: &str) -> Option<Json> {
-    DeTable::parse(text).ok().map(|table| convert_toml_value_to_json(&DeValue::Table(table.into_inner())))
+    DeTable::parse(text)
+        .ok()
+        .map(|table| convert_toml_value_to_json(&DeValue::Table(table.into_inner())))
 }
 
 fn convert_toml_value_to_json(value: &DeValue<'_>) -> Json {
@@ -243,18 +326,25 @@ fn convert_toml_value_to_json(value: &DeValue<'_>) -> Json {
     match value {
         DeValue::String(text) => Json::from(text.as_ref()),
         DeValue::Integer(integer) => {
-            // An integer of more than 64 bits becomes `f64::MAX` or `f64::MIN`, depending on the sign.
+            // An integer of more than 64 bits becomes `f64::MAX` or `f64::MIN`, depending on the
+            // sign.
             let (digits, radix) = (integer.as_str(), integer.radix());
-            let beyond = if digits.starts_with('-') { f64::MIN } else { f64::MAX };
-            let signed = || i64::from_str_radix(digits, radix).map_or(Json::from(beyond), Json::from);
+            let beyond = if digits.starts_with('-') {
+                f64::MIN
+            } else {
+                f64::MAX
+            };
+            let signed =
+                || i64::from_str_radix(digits, radix).map_or(Json::from(beyond), Json::from);
             u64::from_str_radix(digits, radix).map_or_else(|_| signed(), Json::from)
         }
         DeValue::Float(float) => Json::from(float.as_str().parse::<f64>().unwrap_or(f64::NAN)),
         DeValue::Boolean(value) => Json::from(*value),
         DeValue::Datetime(time) => Json::from(time.to_string()),
         DeValue::Array(array) => array.iter().map(convert).collect(),
-        DeValue::Table(table) => {
-            table.iter().map(|(name, value)| (name.get_ref().to_string(), convert(value))).collect()
-        }
+        DeValue::Table(table) => table
+            .iter()
+            .map(|(name, value)| (name.get_ref().to_string(), convert(value)))
+            .collect(),
     }
 }

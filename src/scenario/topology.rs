@@ -8,13 +8,15 @@ use std::sync::Arc;
 use super::Diagnostic;
 use super::csv::{CsvCell, CsvResult, CsvTable, find_column_by_name, locate_csv_row};
 use super::decode::{DecodedTable, Decoder, Span, Value};
-use super::diagnostics::{format_alternatives, point_to_related_key, quote_input, suggest_valid_names};
+use super::diagnostics::{
+    format_alternatives, point_to_related_key, quote_input, suggest_valid_names,
+};
 use super::sources::SourceFile;
 use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, Settings, Target};
 use crate::network::topology::{
-    LatencySource, Place, PlaceLevel, ROUTE_SECTION, Route, SECTION, Topology, TopologyConfig, TopologyError,
-    read_latency_jitter, read_route_endpoints,
+    LatencySource, Place, PlaceLevel, ROUTE_SECTION, Route, SECTION, Topology, TopologyConfig,
+    TopologyError, read_latency_jitter, read_route_endpoints,
 };
 
 #[derive(Default)]
@@ -30,12 +32,21 @@ impl<'p> Decoder<'p> {
         if !self.root.contains_key(SECTION.name) {
             return DecodedTopology::default();
         }
-        let nested = if self.roles.is_empty() { &["route"][..] } else { &["route", "roles"] };
+        let nested = if self.roles.is_empty() {
+            &["route"][..]
+        } else {
+            &["route", "roles"]
+        };
         let table = self.decode_section(&SECTION, nested);
         let routes = self.decode_repeated_section(&ROUTE_SECTION);
         let roles = self.decode_places_by_role();
-        let is_valid = table.is_valid && roles.is_valid && routes.iter().all(|route| route.is_valid);
-        let placement = DecodedTopology { table, routes, roles };
+        let is_valid =
+            table.is_valid && roles.is_valid && routes.iter().all(|route| route.is_valid);
+        let placement = DecodedTopology {
+            table,
+            routes,
+            roles,
+        };
         if is_valid && let Some(plan) = self.decode_places_and_latencies(&placement) {
             match plan.build_topology() {
                 Ok(topology) => self.topology = Some(Arc::new(topology)),
@@ -47,10 +58,16 @@ impl<'p> Decoder<'p> {
 
     /// The keys of `[topology.roles]` are the names of the protocol's roles.
     fn decode_places_by_role(&mut self) -> DecodedTable {
-        let topology = self.root.get(SECTION.name).and_then(|topology| topology.get_ref().as_table());
+        let topology = self
+            .root
+            .get(SECTION.name)
+            .and_then(|topology| topology.get_ref().as_table());
         let roles = topology.and_then(|topology| topology.get_key_value("roles"));
         let Some((key, value)) = roles.filter(|_| !self.roles.is_empty()) else {
-            return DecodedTable { is_valid: true, ..DecodedTable::default() };
+            return DecodedTable {
+                is_valid: true,
+                ..DecodedTable::default()
+            };
         };
         let Some(table) = value.get_ref().as_table() else {
             let label = "expected one table `[topology.roles]`";
@@ -58,7 +75,10 @@ impl<'p> Decoder<'p> {
             return DecodedTable::default();
         };
         let names: Vec<&str> = self.roles.iter().map(|(name, _)| *name).collect();
-        let keys: Vec<Key> = names.iter().map(|name| Key::new(name, KeyKind::Places, "")).collect();
+        let keys: Vec<Key> = names
+            .iter()
+            .map(|name| Key::new(name, KeyKind::Places, ""))
+            .collect();
         let decoded = self.decode_table(&keys, table, &[]);
         self.report_unknown_keys(&decoded, &names, "[topology.roles]");
         decoded
@@ -73,34 +93,56 @@ impl<'p> Decoder<'p> {
         let mut places = Vec::new();
         for (role, nodes) in &self.roles {
             let names = roles.texts(role);
-            let own = names.map(|names| names.iter().filter_map(|name| Place::parse(name)).collect());
+            let own =
+                names.map(|names| names.iter().filter_map(|name| Place::parse(name)).collect());
             let own: &Vec<Place> = own.as_ref().unwrap_or(&others);
             places.extend(own.iter().cycle().take(nodes.len()).cloned());
         }
-        if places.len() == self.nodes as usize { places } else { Vec::new() }
+        if places.len() == self.nodes as usize {
+            places
+        } else {
+            Vec::new()
+        }
     }
 
-    fn decode_places_and_latencies(&mut self, placement: &DecodedTopology) -> Option<TopologyConfig> {
+    fn decode_places_and_latencies(
+        &mut self,
+        placement: &DecodedTopology,
+    ) -> Option<TopologyConfig> {
         let settings = &placement.table.settings;
         let [of_nodes, of_clients] = ["nodes", "clients"].map(|key| {
             let names = settings.texts(key).unwrap_or_default();
-            names.iter().filter_map(|name| Place::parse(name)).collect::<Vec<_>>()
+            names
+                .iter()
+                .filter_map(|name| Place::parse(name))
+                .collect::<Vec<_>>()
         });
         let of_nodes = self.assign_node_locations(of_nodes, &placement.roles.settings);
         if of_nodes.is_empty() {
-            let label =
-                "expected the places of the nodes, such as `nodes = [\"eu-west-1/a\", \"us-east-1/a\"]`";
+            let label = "expected the places of the nodes, such as `nodes = [\"eu-west-1/a\", \
+                 \"us-east-1/a\"]`";
             let at = placement.table.header.clone();
-            self.missing.push(Diagnostic::new(at, "`nodes` of `[topology]` is missing", label));
+            self.missing.push(Diagnostic::new(
+                at,
+                "`nodes` of `[topology]` is missing",
+                label,
+            ));
             return None;
         }
         if let Some(nodes) = self.top.settings.count("nodes")
-            && let Some(extra) = self.list_places_with_source_spans("nodes").get(nodes as usize)
+            && let Some(extra) = self
+                .list_places_with_source_spans("nodes")
+                .get(nodes as usize)
         {
-            let count = if nodes == 1 { "is one node".to_owned() } else { format!("are {nodes} nodes") };
+            let count = if nodes == 1 {
+                "is one node".to_owned()
+            } else {
+                format!("are {nodes} nodes")
+            };
             let label = format!("no node is left for this place: there {count}");
             let related = point_to_related_key("nodes", self.top.values.get("nodes"));
-            self.add_error(extra.span(), "too many places", label).related = related;
+            self.add_error(extra.span(), "too many places", label)
+                .related = related;
             return None;
         }
         let jitter = read_latency_jitter(settings)
@@ -110,19 +152,38 @@ impl<'p> Decoder<'p> {
             None => self.read_route_latencies(placement)?,
         };
         let within = ["same_region", "same_zone", "same_rack"].map(|key| settings.duration(key));
-        Some(TopologyConfig { nodes: of_nodes, clients: of_clients, distances, within, jitter: jitter.ok()? })
+        Some(TopologyConfig {
+            nodes: of_nodes,
+            clients: of_clients,
+            distances,
+            within,
+            jitter: jitter.ok()?,
+        })
     }
 
     fn list_places_with_source_spans(&self, key: &str) -> &'p [Value<'p>] {
-        let places = self.root.get(SECTION.name).and_then(|table| table.get_ref().get(key));
-        places.and_then(|places| places.get_ref().as_array()).map_or(&[], |places| &places[..])
+        let places = self
+            .root
+            .get(SECTION.name)
+            .and_then(|table| table.get_ref().get(key));
+        places
+            .and_then(|places| places.get_ref().as_array())
+            .map_or(&[], |places| &places[..])
     }
 
-    fn read_matrix_latencies(&mut self, value: &Value, placement: &DecodedTopology) -> Option<LatencySource> {
+    fn read_matrix_latencies(
+        &mut self,
+        value: &Value,
+        placement: &DecodedTopology,
+    ) -> Option<LatencySource> {
         let matrix_at = value.span();
         if let Some(route) = placement.routes.first() {
             let title = "routes cannot be combined with `matrix`";
-            let problem = self.add_error(route.header.clone(), title, "expected either a matrix or routes");
+            let problem = self.add_error(
+                route.header.clone(),
+                title,
+                "expected either a matrix or routes",
+            );
             problem.related = point_to_related_key("matrix", Some(&matrix_at));
             return None;
         }
@@ -130,8 +191,13 @@ impl<'p> Decoder<'p> {
         let settings = &placement.table.settings;
         let column_at = placement.table.values.get("column").unwrap_or(&matrix_at);
         let matrix = parse_latency_matrix(&file, settings.text("column").as_deref(), column_at);
-        let matrix = matrix.map_err(|problems| self.report_file_errors(value, problems)).ok()?;
-        let regions: BTreeSet<&str> = matrix.keys().flat_map(|(from, to)| [&from[..], &to[..]]).collect();
+        let matrix = matrix
+            .map_err(|problems| self.report_file_errors(value, problems))
+            .ok()?;
+        let regions: BTreeSet<&str> = matrix
+            .keys()
+            .flat_map(|(from, to)| [&from[..], &to[..]])
+            .collect();
         let regions: Vec<&str> = regions.into_iter().collect();
         let before = self.problems.len();
         let places = ["nodes", "clients"].map(|key| self.list_places_with_source_spans(key));
@@ -139,7 +205,8 @@ impl<'p> Decoder<'p> {
             let place = element.get_ref().as_str().and_then(Place::parse);
             if let Some(place) = place.filter(|place| !regions.contains(&place.region())) {
                 let title = format!("unknown region {}", quote_input(place.region()));
-                let problem = self.add_error(element.span(), title, "the matrix has no such region");
+                let problem =
+                    self.add_error(element.span(), title, "the matrix has no such region");
                 problem.related = point_to_related_key("matrix", Some(&matrix_at));
                 problem.help = suggest_similar_place_name(place.region(), &regions);
             }
@@ -147,9 +214,18 @@ impl<'p> Decoder<'p> {
         if self.problems.len() > before {
             return None;
         }
-        let divisor = if settings.text("matrix_is").is_none_or(|content| content == "rtt") { 2 } else { 1 };
+        let divisor = if settings
+            .text("matrix_is")
+            .is_none_or(|content| content == "rtt")
+        {
+            2
+        } else {
+            1
+        };
         let one_way = |latency: SimDuration| SimDuration::from_ns(latency.as_ns() / divisor);
-        let latencies = matrix.into_iter().map(|(pair, latency)| (pair, one_way(latency)));
+        let latencies = matrix
+            .into_iter()
+            .map(|(pair, latency)| (pair, one_way(latency)));
         Some(LatencySource::Matrix(latencies.collect()))
     }
 
@@ -158,53 +234,104 @@ impl<'p> Decoder<'p> {
         let before = count_errors(self);
         for key in ["column", "matrix_is"] {
             if let Some(span) = placement.table.keys.get(key) {
-                self.add_error(span.clone(), format!("`{key}` needs `matrix`"), "there is no `matrix`");
+                self.add_error(
+                    span.clone(),
+                    format!("`{key}` needs `matrix`"),
+                    "there is no `matrix`",
+                );
             }
         }
         let mut routes = Vec::new();
         for table in &placement.routes {
-            match (read_route_endpoints(&table.settings), table.settings.duration("latency")) {
+            match (
+                read_route_endpoints(&table.settings),
+                table.settings.duration("latency"),
+            ) {
                 (Err(problem), _) => self.report_conflict(&problem, &[table]),
                 (Ok(_), None) => {
                     let label = "expected the one-way latency of this route";
-                    self.missing.push(Diagnostic::new(table.header.clone(), "`latency` is missing", label));
+                    self.missing.push(Diagnostic::new(
+                        table.header.clone(),
+                        "`latency` is missing",
+                        label,
+                    ));
                 }
                 (Ok(between), Some(there)) => {
                     let back = table.settings.duration("back").unwrap_or(there);
-                    routes.push(Route { between, there, back });
+                    routes.push(Route {
+                        between,
+                        there,
+                        back,
+                    });
                 }
             }
         }
         (count_errors(self) == before).then_some(LatencySource::Routes(routes))
     }
 
-    fn report_topology_error(&mut self, gap: TopologyError, plan: &TopologyConfig, table: &DecodedTable) {
+    fn report_topology_error(
+        &mut self,
+        gap: TopologyError,
+        plan: &TopologyConfig,
+        table: &DecodedTable,
+    ) {
         match (gap, &plan.distances) {
             (TopologyError::TooManyPlaces, _) => {
-                let label = format!("expected {} places at most, found more", Topology::MAX_PLACES);
+                let label = format!(
+                    "expected {} places at most, found more",
+                    Topology::MAX_PLACES
+                );
                 self.add_error(table.value_span("nodes"), "too many places", label);
             }
             (TopologyError::NoRoute(from, to), LatencySource::Matrix(_)) => {
-                let label = format!("expected a row from `{}` to `{}`", from.region(), to.region());
+                let label = format!(
+                    "expected a row from `{}` to `{}`",
+                    from.region(),
+                    to.region()
+                );
                 let is_same = from.region() == to.region();
-                self.add_error(table.value_span("matrix"), "the matrix is incomplete", label).help =
-                    is_same.then(|| "or set the latency between zones with `same_region`".to_owned());
+                self.add_error(
+                    table.value_span("matrix"),
+                    "the matrix is incomplete",
+                    label,
+                )
+                .help = is_same
+                    .then(|| "or set the latency between zones with `same_region`".to_owned());
             }
             (TopologyError::NoRoute(from, to), LatencySource::Routes(_)) => {
                 let title = format!("no route connects `{from}` to `{to}`");
-                let label = "expected a `matrix`, or `[[topology.route]]` tables that connect the places";
+                let label =
+                    "expected a `matrix`, or `[[topology.route]]` tables that connect the places";
                 self.add_error(table.value_span("nodes"), title, label);
             }
         }
     }
 
     /// In the target `zone:eu-west-1/a`, the `noun` is `zone` and the `name` is `eu-west-1/a`.
-    pub(super) fn decode_target_by_place(&mut self, value: &Value, noun: &str, name: &str) -> Option<Target> {
-        let Some(level) = PlaceLevel::ALL.into_iter().find(|level| level.name() == noun) else {
-            let role = if self.roles.is_empty() { &[][..] } else { &["role"] };
+    pub(super) fn decode_target_by_place(
+        &mut self,
+        value: &Value,
+        noun: &str,
+        name: &str,
+    ) -> Option<Target> {
+        let Some(level) = PlaceLevel::ALL
+            .into_iter()
+            .find(|level| level.name() == noun)
+        else {
+            let role = if self.roles.is_empty() {
+                &[][..]
+            } else {
+                &["role"]
+            };
             let names = [&Target::PLACES[..], role].concat();
             let label = "expected a place such as zone:eu-west-1/a";
-            self.problems.push(Diagnostic::unknown_name(value.span(), "kind of place", noun, &names, label));
+            self.problems.push(Diagnostic::unknown_name(
+                value.span(),
+                "kind of place",
+                noun,
+                &names,
+                label,
+            ));
             return None;
         };
         let title = format!("unknown {noun} {}", quote_input(name));
@@ -216,17 +343,31 @@ impl<'p> Decoder<'p> {
             return None;
         };
         let place = Place::parse(name).filter(|place| place.place_level() == level);
-        let nodes = place.as_ref().map_or(vec![], |place| topology.list_nodes_at_place(place, self.nodes));
+        let nodes = place.as_ref().map_or(vec![], |place| {
+            topology.list_nodes_at_place(place, self.nodes)
+        });
         if let (Some(place), false) = (&place, nodes.is_empty()) {
-            return Some(Target::Place { sort: level.name(), name: place.to_string(), nodes });
+            return Some(Target::Place {
+                sort: level.name(),
+                name: place.to_string(),
+                nodes,
+            });
         }
         let mut seen = BTreeSet::new();
-        let places = topology.list_places().iter().filter_map(|place| level.find_enclosing_place(place));
-        let places = places.filter(|place| topology.has_nodes_at_place(place)).map(|place| place.to_string());
+        let places = topology
+            .list_places()
+            .iter()
+            .filter_map(|place| level.find_enclosing_place(place));
+        let places = places
+            .filter(|place| topology.has_nodes_at_place(place))
+            .map(|place| place.to_string());
         let known: Vec<String> = places.filter(|name| seen.insert(name.clone())).collect();
         let known: Vec<&str> = known.iter().map(String::as_str).collect();
         let label = match (&place, known.as_slice()) {
-            (None, _) => format!("the format is {noun}:{}", level.describe_place_name_format()),
+            (None, _) => format!(
+                "the format is {noun}:{}",
+                level.describe_place_name_format()
+            ),
             (_, []) => format!("no node in `[topology]` has a {noun}"),
             _ => "no node is in this place".to_owned(),
         };
@@ -236,15 +377,20 @@ impl<'p> Decoder<'p> {
 
     pub(super) fn decode_places(&mut self, value: &Value<'_>) -> Option<Vec<String>> {
         let expected = "places, such as [\"eu-west-1/a\", \"us-east-1/b\"]";
-        let Some(list) = value.get_ref().as_array() else { return self.report_wrong_type(value, expected) };
+        let Some(list) = value.get_ref().as_array() else {
+            return self.report_wrong_type(value, expected);
+        };
         if list.is_empty() {
-            return self.report_invalid_value(value, format!("expected {expected}, found an empty list"));
+            return self
+                .report_invalid_value(value, format!("expected {expected}, found an empty list"));
         }
         let expected = "a place: `region`, `region/zone` or `region/zone/rack`";
-        let names = list.iter().map(|element| match self.decode_text(element, expected)? {
-            name if Place::parse(name).is_some() => Some(name.to_owned()),
-            _ => self.report_unexpected_value(element, expected),
-        });
+        let names = list
+            .iter()
+            .map(|element| match self.decode_text(element, expected)? {
+                name if Place::parse(name).is_some() => Some(name.to_owned()),
+                _ => self.report_unexpected_value(element, expected),
+            });
         names.collect()
     }
 }
@@ -253,16 +399,22 @@ fn suggest_similar_place_name(name: &str, known: &[&str]) -> Option<String> {
     let masked = mask_accented_letters(name);
     let mut others = known.iter().filter(|other| other.len() != name.len());
     let same = others.find(|other| mask_accented_letters(other) == masked);
-    let Some(other) = same else { return suggest_valid_names(name, known) };
+    let Some(other) = same else {
+        return suggest_valid_names(name, known);
+    };
     let cause = "one of the names has accents as separate characters";
-    Some(format!("`{other}` looks the same, but {cause}: copy the name"))
+    Some(format!(
+        "`{other}` looks the same, but {cause}: copy the name"
+    ))
 }
 
-/// Replaces each accented letter with `?`, even if a program saved `é` as `e` and the accent U+0301.
+/// Replaces each accented letter with `?`, even if a program saved `é` as `e` and the accent
+/// U+0301.
 fn mask_accented_letters(name: &str) -> String {
     let mut masked = String::new();
     for c in name.chars() {
-        // Accents, some Korean letters and Japanese sound marks combine with the previous character.
+        // Accents, some Korean letters and Japanese sound marks combine with the previous
+        // character.
         if matches!(c, '\u{300}'..='\u{36f}' | '\u{1160}'..='\u{11ff}' | '\u{3099}' | '\u{309a}') {
             masked.pop();
         }
@@ -274,15 +426,26 @@ fn mask_accented_letters(name: &str) -> String {
 /// Maps the regions of the sender and the receiver to the latency.
 type LatencyMatrix = BTreeMap<(String, String), SimDuration>;
 
-fn parse_latency_matrix(file: &SourceFile, name: Option<&str>, at: &Span) -> CsvResult<LatencyMatrix> {
-    let ends = |row: &[CsvCell]| find_column_by_name(row, "from").zip(find_column_by_name(row, "to"));
+fn parse_latency_matrix(
+    file: &SourceFile,
+    name: Option<&str>,
+    at: &Span,
+) -> CsvResult<LatencyMatrix> {
+    let ends =
+        |row: &[CsvCell]| find_column_by_name(row, "from").zip(find_column_by_name(row, "to"));
     let csv = CsvTable::parse(file, |row| ends(row).is_some())?;
     let (Some((from, to)), true) = (ends(&csv.header), csv.header.len() > 2) else {
-        let label = "expected the columns `from` and `to`, and a column of latencies, such as `rtt_ms`";
+        let label =
+            "expected the columns `from` and `to`, and a column of latencies, such as `rtt_ms`";
         let span = locate_csv_row(&csv.header);
-        return Err(vec![Diagnostic::new(span, "these are not the columns of a matrix", label)]);
+        return Err(vec![Diagnostic::new(
+            span,
+            "these are not the columns of a matrix",
+            label,
+        )]);
     };
-    let (latency, unit) = find_latency_column(&csv, [from, to], name, at).map_err(|why| vec![why])?;
+    let (latency, unit) =
+        find_latency_column(&csv, [from, to], name, at).map_err(|why| vec![why])?;
     let commas = csv.infer_comma_meaning(latency);
     let mut problems = Vec::new();
     let mut matrix = LatencyMatrix::new();
@@ -290,7 +453,8 @@ fn parse_latency_matrix(file: &SourceFile, name: Option<&str>, at: &Span) -> Csv
     for row in &csv.rows {
         let (sender, receiver) = (&row[from], &row[to]);
         let pair = (sender.text.as_str(), receiver.text.as_str());
-        let span = sender.span.start.min(receiver.span.start)..sender.span.end.max(receiver.span.end);
+        let span =
+            sender.span.start.min(receiver.span.start)..sender.span.end.max(receiver.span.end);
         if let Some(first) = seen.get(&pair) {
             let label = "expected one row for each ordered pair of regions";
             let problem = Diagnostic::new(span, "duplicate pair of regions", label);
@@ -299,8 +463,8 @@ fn parse_latency_matrix(file: &SourceFile, name: Option<&str>, at: &Span) -> Csv
         }
         seen.insert(pair, span);
         for cell in [sender, receiver] {
-            let is_region =
-                Place::parse(&cell.text).is_some_and(|place| place.place_level() == PlaceLevel::Region);
+            let is_region = Place::parse(&cell.text)
+                .is_some_and(|place| place.place_level() == PlaceLevel::Region);
             // A cell that begins with `#` contains a spreadsheet error, such as `#REF!`.
             if !is_region || cell.text.starts_with('#') {
                 let expected = "expected a region without spaces or quotes, such as eu-west-1";
@@ -314,7 +478,11 @@ fn parse_latency_matrix(file: &SourceFile, name: Option<&str>, at: &Span) -> Csv
             Err(problem) => problems.push(problem),
         }
     }
-    if problems.is_empty() { Ok(matrix) } else { Err(problems) }
+    if problems.is_empty() {
+        Ok(matrix)
+    } else {
+        Err(problems)
+    }
 }
 
 /// The scenario key `column` is optional if only one column contains numbers.
@@ -327,27 +495,48 @@ fn find_latency_column(
     let header = &csv.header;
     let is_other = |at: &usize| !ends.contains(at) && !header[*at].text.is_empty();
     let others: Vec<usize> = (0..header.len()).filter(is_other).collect();
-    let names = |columns: &[usize]| columns.iter().map(|at| header[*at].text.as_str()).collect::<Vec<_>>();
+    let names = |columns: &[usize]| {
+        columns
+            .iter()
+            .map(|at| header[*at].text.as_str())
+            .collect::<Vec<_>>()
+    };
     let has_numbers = |at: &usize| {
-        header[*at].find_unit_in_column_name().is_some() && csv.cells_in_column(*at).any(CsvCell::is_number)
+        header[*at].find_unit_in_column_name().is_some()
+            && csv.cells_in_column(*at).any(CsvCell::is_number)
     };
     let numeric: Vec<usize> = others.iter().copied().filter(has_numbers).collect();
     let selected = match (name, numeric.as_slice(), others.as_slice()) {
-        (Some(name), ..) => {
-            find_column_by_name(header, name).filter(|at| others.contains(at)).ok_or_else(|| {
+        (Some(name), ..) => find_column_by_name(header, name)
+            .filter(|at| others.contains(at))
+            .ok_or_else(|| {
                 let label = "the matrix has no such column";
                 Diagnostic::unknown_name(column_at.clone(), "column", name, &names(&others), label)
-            })
-        }
+            }),
         (None, [only], _) | (None, _, [only]) => Ok(*only),
         (None, ..) => {
-            let expected = format_alternatives(&names(if numeric.is_empty() { &others } else { &numeric }));
+            let expected = format_alternatives(&names(if numeric.is_empty() {
+                &others
+            } else {
+                &numeric
+            }));
             let label = format!("expected the column with the latencies, {expected}");
-            Err(Diagnostic::new(column_at.clone(), "`column` is missing", label))
+            Err(Diagnostic::new(
+                column_at.clone(),
+                "`column` is missing",
+                label,
+            ))
         }
     }?;
-    header[selected].find_unit_in_column_name().map(|unit| (selected, unit)).ok_or_else(|| {
-        let label = "expected a name that contains the unit, such as `rtt_ms`";
-        Diagnostic::new(header[selected].span.clone(), "this column has no unit", label)
-    })
+    header[selected]
+        .find_unit_in_column_name()
+        .map(|unit| (selected, unit))
+        .ok_or_else(|| {
+            let label = "expected a name that contains the unit, such as `rtt_ms`";
+            Diagnostic::new(
+                header[selected].span.clone(),
+                "this column has no unit",
+                label,
+            )
+        })
 }

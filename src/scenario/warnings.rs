@@ -1,7 +1,8 @@
 //! Warns about the settings of a valid scenario that cannot have an effect.
 //!
-//! Protocols and sections declare their conditions with [`Effects`](super::Effects). This module finds the settings
-//! in the files. A key of a preset, and a key with its default value, cause no warning.
+//! Protocols and sections declare their conditions with [`Effects`](super::Effects). This module
+//! finds the settings in the files. A key of a preset, and a key with its default value, cause no
+//! warning.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,9 @@ use super::decode::{Decoder, Span, Value, decode_default_value};
 use super::effects::{CRASHES, EffectScope};
 use super::section_effects::declare_effects_of_sections;
 use super::sources::ScenarioFiles;
-use super::{Diagnostic, Diagnostics, LocatedError, NodeSettings, Scenario, ValidationContext, sections};
+use super::{
+    Diagnostic, Diagnostics, LocatedError, NodeSettings, Scenario, ValidationContext, sections,
+};
 use crate::base::keys::{KeyProblem, Section, SettingValue, Settings, Target};
 use crate::base::{NodeId, SimTime};
 use crate::faults::Fault;
@@ -31,13 +34,29 @@ impl Warnings {
         self.by_offset.entry(span.start).or_insert(warning);
     }
 
-    /// Contestants share the settings at the top of their file, and one contestant can be enough to need them.
-    pub(super) fn locate(&self, sources: &ScenarioFiles, contestants: &[Warnings]) -> Vec<LocatedError> {
-        let is_needed = |offset| contestants.iter().any(|other| other.effective.contains(offset));
-        let kept = self.by_offset.iter().filter(|(offset, _)| !is_needed(offset));
+    /// Contestants share the settings at the top of their file, and one contestant can be enough to
+    /// need them.
+    pub(super) fn locate(
+        &self,
+        sources: &ScenarioFiles,
+        contestants: &[Warnings],
+    ) -> Vec<LocatedError> {
+        let is_needed = |offset| {
+            contestants
+                .iter()
+                .any(|other| other.effective.contains(offset))
+        };
+        let kept = self
+            .by_offset
+            .iter()
+            .filter(|(offset, _)| !is_needed(offset));
         let kept: Vec<Diagnostic> = kept.map(|(_, warning)| warning.clone()).collect();
 
-        if kept.is_empty() { Vec::new() } else { Diagnostics::new(sources.clone(), kept).problems() }
+        if kept.is_empty() {
+            Vec::new()
+        } else {
+            Diagnostics::new(sources.clone(), kept).problems()
+        }
     }
 
     fn add_effective_keys(&mut self, table: &DeTable<'_>) {
@@ -63,11 +82,20 @@ impl<'p> Decoder<'p> {
     /// The decoder must have found no error.
     pub(super) fn find_warnings(&self, scenario: &Scenario) -> Warnings {
         let mut warnings = Warnings::default();
-        let Some(protocol) = self.protocol else { return warnings };
+        let Some(protocol) = self.protocol else {
+            return warnings;
+        };
 
-        let effects = Some(EffectScope { scenario, table: None });
-        let context = ValidationContext { effects, ..ValidationContext::default() };
-        let mut problems = context.declare_effects(|effects| declare_effects_of_sections(effects, protocol));
+        let effects = Some(EffectScope {
+            scenario,
+            table: None,
+        });
+        let context = ValidationContext {
+            effects,
+            ..ValidationContext::default()
+        };
+        let mut problems =
+            context.declare_effects(|effects| declare_effects_of_sections(effects, protocol));
         problems.extend(self.find_unused_protocol_settings(scenario, None));
         for problem in problems {
             for span in self.locate_setting(scenario, problem.key) {
@@ -80,7 +108,9 @@ impl<'p> Decoder<'p> {
         self.warn_about_late_faults(scenario, &mut warnings);
         self.warn_about_swarm_faults(scenario, &mut warnings);
 
-        warnings.by_offset.retain(|offset, _| !self.is_in_preset(*offset));
+        warnings
+            .by_offset
+            .retain(|offset, _| !self.is_in_preset(*offset));
         warnings.add_effective_keys(self.root);
         warnings
     }
@@ -91,10 +121,15 @@ impl<'p> Decoder<'p> {
         scenario: &Scenario,
         table: Option<&NodeSettings>,
     ) -> Vec<KeyProblem> {
-        let Some(protocol) = self.protocol else { return Vec::new() };
+        let Some(protocol) = self.protocol else {
+            return Vec::new();
+        };
         let effects = Some(EffectScope { scenario, table });
-        let context =
-            ValidationContext { nodes: Some(scenario.nodes), effects, ..ValidationContext::default() };
+        let context = ValidationContext {
+            nodes: Some(scenario.nodes),
+            effects,
+            ..ValidationContext::default()
+        };
         let validate = |settings: &Settings| (protocol.validate)(settings, &context);
 
         let mut unused = validate(&scenario.protocol_settings);
@@ -110,7 +145,10 @@ impl<'p> Decoder<'p> {
         }
 
         for common in list_varied_settings(scenario) {
-            let of_tables = scenario.node_settings.iter().map(|table| table.merge_with(&common));
+            let of_tables = scenario
+                .node_settings
+                .iter()
+                .map(|table| table.merge_with(&common));
             for settings in of_tables.chain([common.clone()]) {
                 // Swarm testing discards values that conflict with the scenario.
                 let problems = validate(&settings);
@@ -125,23 +163,36 @@ impl<'p> Decoder<'p> {
     /// `name` is a planted bug, a key of the protocol, or a section and a key.
     fn locate_setting(&self, scenario: &Scenario, name: &str) -> Vec<Span> {
         if scenario.has_bug(name) {
-            return find_list_element(self.root.get("bugs"), name).into_iter().collect();
+            return find_list_element(self.root.get("bugs"), name)
+                .into_iter()
+                .collect();
         }
 
         let (section, key) = name.rsplit_once('.').unwrap_or((&scenario.protocol, name));
         let all = sections::list_sections(self.protocols);
-        let Some(entry) = all.iter().find(|entry| entry.section.name == section) else { return Vec::new() };
+        let Some(entry) = all.iter().find(|entry| entry.section.name == section) else {
+            return Vec::new();
+        };
         let declared = entry.section.keys.iter().find(|known| known.name == key);
         let default = declared.and_then(decode_default_value);
 
         let header = entry.header();
-        let decoded = scenario.tables.iter().filter(|table| table.header == header);
+        let decoded = scenario
+            .tables
+            .iter()
+            .filter(|table| table.header == header);
         let tables = self.find_tables(&entry.section).into_iter().zip(decoded);
         let changed = tables.filter(|(_, decoded)| {
             let value = find_value(&decoded.settings, key);
-            if default.is_some() { value != default.as_ref() } else { !value.is_some_and(is_switched_off) }
+            if default.is_some() {
+                value != default.as_ref()
+            } else {
+                !value.is_some_and(is_switched_off)
+            }
         });
-        changed.filter_map(|(table, _)| locate_key(table, key)).collect()
+        changed
+            .filter_map(|(table, _)| locate_key(table, key))
+            .collect()
     }
 
     /// Returns the table of a section, or all its tables if the section repeats.
@@ -149,24 +200,35 @@ impl<'p> Decoder<'p> {
         let mut path = section.name.split('.');
         let outer = path.next().and_then(|name| self.root.get(name));
         let value = path.fold(outer, |table, name| table?.get_ref().get(name));
-        let Some(value) = value else { return Vec::new() };
+        let Some(value) = value else {
+            return Vec::new();
+        };
 
-        value.get_ref().as_array().map_or(vec![value], |tables| tables.iter().collect())
+        value
+            .get_ref()
+            .as_array()
+            .map_or(vec![value], |tables| tables.iter().collect())
     }
 
     fn warn_about_node_settings(&self, scenario: &Scenario, warnings: &mut Warnings) {
         const SUBJECT: &str = "this `[[node_settings]]` table";
         let all = &scenario.node_settings;
 
-        for (index, (table, written)) in
-            all.iter().zip(self.find_tables(&sections::NODE_SETTINGS)).enumerate()
+        for (index, (table, written)) in all
+            .iter()
+            .zip(self.find_tables(&sections::NODE_SETTINGS))
+            .enumerate()
         {
-            let list_nodes = |table: &NodeSettings| list_selected_nodes(&table.nodes, scenario.nodes);
+            let list_nodes =
+                |table: &NodeSettings| list_selected_nodes(&table.nodes, scenario.nodes);
             let nodes = list_nodes(table);
 
-            let later = all[index + 1..].iter().filter(|later| later.since <= table.since);
+            let later = all[index + 1..]
+                .iter()
+                .filter(|later| later.since <= table.since);
             if nodes.is_subset(&later.flat_map(list_nodes).collect()) {
-                let reason = "later tables select all its nodes, and a node uses only the last table";
+                let reason =
+                    "later tables select all its nodes, and a node uses only the last table";
                 warnings.add(written.span(), SUBJECT, reason);
                 continue;
             }
@@ -177,20 +239,29 @@ impl<'p> Decoder<'p> {
                 continue;
             }
 
-            let replaces_earlier =
-                all[..index].iter().any(|earlier| !list_nodes(earlier).is_disjoint(&nodes));
-            let is_varied =
-                |key| scenario.swarm.is_some() && !scenario.protocol_settings.is_set_by_scenario(key);
-            let is_common =
-                |(key, value)| find_value(&scenario.protocol_settings, key) == Some(value) && !is_varied(key);
+            let replaces_earlier = all[..index]
+                .iter()
+                .any(|earlier| !list_nodes(earlier).is_disjoint(&nodes));
+            let is_varied = |key| {
+                scenario.swarm.is_some() && !scenario.protocol_settings.is_set_by_scenario(key)
+            };
+            let is_common = |(key, value)| {
+                find_value(&scenario.protocol_settings, key) == Some(value) && !is_varied(key)
+            };
             if !replaces_earlier && table.changes.iter().all(is_common) {
-                let reason = format!("it sets no value that differs from `[{}]`", scenario.protocol);
+                let reason = format!(
+                    "it sets no value that differs from `[{}]`",
+                    scenario.protocol
+                );
                 warnings.add(written.span(), SUBJECT, &reason);
                 continue;
             }
 
             for problem in self.find_unused_protocol_settings(scenario, Some(table)) {
-                if let Some(span) = written.get_ref().get("set").and_then(|set| locate_key(set, problem.key))
+                if let Some(span) = written
+                    .get_ref()
+                    .get("set")
+                    .and_then(|set| locate_key(set, problem.key))
                 {
                     warnings.add(span, &format!("`{}`", problem.key), &problem.message);
                 }
@@ -203,24 +274,37 @@ impl<'p> Decoder<'p> {
         let links = &scenario.network.overrides;
         let includes = |outer: &[NodeId], inner: &[NodeId]| {
             outer.is_empty()
-                || list_selected_nodes(inner, scenario.nodes).is_subset(&outer.iter().copied().collect())
+                || list_selected_nodes(inner, scenario.nodes)
+                    .is_subset(&outer.iter().copied().collect())
         };
         let covers = |outer: &LinkOverride, inner: &LinkOverride| {
             includes(&outer.from, &inner.from) && includes(&outer.to, &inner.to)
         };
 
         for (index, (link, table)) in links.iter().zip(&tables).enumerate() {
-            let names =
-                LINK_SECTION.keys.iter().map(|key| key.name).filter(|key| !["from", "to"].contains(key));
-            let keys: Vec<_> = names.filter_map(|key| Some((key, locate_key(table, key)?))).collect();
+            let names = LINK_SECTION
+                .keys
+                .iter()
+                .map(|key| key.name)
+                .filter(|key| !["from", "to"].contains(key));
+            let keys: Vec<_> = names
+                .filter_map(|key| Some((key, locate_key(table, key)?)))
+                .collect();
             if keys.is_empty() {
-                warnings.add(table.span(), "this `[[network.link]]` table", "it only selects links");
+                warnings.add(
+                    table.span(),
+                    "this `[[network.link]]` table",
+                    "it only selects links",
+                );
             }
 
             let later = links.iter().zip(&tables).skip(index + 1);
             let covering: Vec<_> = later.filter(|(later, _)| covers(later, link)).collect();
             for (key, span) in keys {
-                if covering.iter().any(|(_, later)| locate_key(later, key).is_some()) {
+                if covering
+                    .iter()
+                    .any(|(_, later)| locate_key(later, key).is_some())
+                {
                     let subject = format!("`{}.{key}`", LINK_SECTION.name);
                     warnings.add(span, &subject, "a later table sets it for all these links");
                 }
@@ -229,13 +313,20 @@ impl<'p> Decoder<'p> {
     }
 
     fn warn_about_late_faults(&self, scenario: &Scenario, warnings: &mut Warnings) {
-        let Some(healing) = scenario.liveness.healing else { return };
-        let tables = self.root.get("faults").and_then(|faults| faults.get_ref().as_array());
+        let Some(healing) = scenario.liveness.healing else {
+            return;
+        };
+        let tables = self
+            .root
+            .get("faults")
+            .and_then(|faults| faults.get_ref().as_array());
 
         for (fault, table) in scenario.faults.iter().zip(tables.into_iter().flatten()) {
             if fault.when.first.is_some_and(|first| first > healing.at) {
-                let reason =
-                    format!("all faults end at {} (`liveness.after`)", healing.at.since(SimTime::ZERO));
+                let reason = format!(
+                    "all faults end at {} (`liveness.after`)",
+                    healing.at.since(SimTime::ZERO)
+                );
                 warnings.add(table.span(), "this fault", &reason);
             }
         }
@@ -243,22 +334,34 @@ impl<'p> Decoder<'p> {
 
     /// Faults at critical moments do not need a generator of random faults.
     fn warn_about_swarm_faults(&self, scenario: &Scenario, warnings: &mut Warnings) {
-        let Some(swarm) = scenario.swarm.as_ref().filter(|swarm| swarm.settings.moment_chance.is_zero())
+        let Some(swarm) = scenario
+            .swarm
+            .as_ref()
+            .filter(|swarm| swarm.settings.moment_chance.is_zero())
         else {
             return;
         };
-        let kinds = self.root.get(sections::SWARM.name).and_then(|table| table.get_ref().get("kinds"));
+        let kinds = self
+            .root
+            .get(sections::SWARM.name)
+            .and_then(|table| table.get_ref().get("kinds"));
 
-        for kind in swarm.kinds.iter().filter(|kind| !swarm.may_select_fault_kind(kind)) {
+        for kind in swarm
+            .kinds
+            .iter()
+            .filter(|kind| !swarm.may_select_fault_kind(kind))
+        {
             if let Some(span) = find_list_element(kinds, kind) {
-                let reason = "swarm testing cannot generate this fault for this protocol and number of nodes";
+                let reason = "swarm testing cannot generate this fault for this protocol and \
+                     number of nodes";
                 warnings.add(span, &format!("`{kind}`"), reason);
             }
         }
     }
 }
 
-/// Lists the settings of the protocol's section, and these settings with each value of each variation.
+/// Lists the settings of the protocol's section, and these settings with each value of each
+/// variation.
 fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
     let common = &scenario.protocol_settings;
     let mut all = vec![common.clone()];
@@ -269,7 +372,10 @@ fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
             value.store_value_in_settings(variation.key, &mut drawn);
 
             let mut settings = common.clone();
-            for (key, value) in drawn.iter().filter(|(key, _)| !common.is_set_by_scenario(key)) {
+            for (key, value) in drawn
+                .iter()
+                .filter(|(key, _)| !common.is_set_by_scenario(key))
+            {
                 settings.insert_setting(key, value.clone());
             }
             all.push(settings);
@@ -281,9 +387,9 @@ fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
 /// Returns false only if no seed restarts any of the `nodes`.
 fn may_restart_any(scenario: &Scenario, nodes: &BTreeSet<NodeId>) -> bool {
     let may_select = |target: &Target| match target {
-        Target::Nodes(listed) | Target::Place { nodes: listed, .. } | Target::Role { nodes: listed, .. } => {
-            listed.iter().any(|node| nodes.contains(node))
-        }
+        Target::Nodes(listed)
+        | Target::Place { nodes: listed, .. }
+        | Target::Role { nodes: listed, .. } => listed.iter().any(|node| nodes.contains(node)),
         _ => true,
     };
     let may_restart = |fault: &Fault| {
@@ -291,16 +397,25 @@ fn may_restart_any(scenario: &Scenario, nodes: &BTreeSet<NodeId>) -> bool {
     };
 
     // The end of all faults can restart any node.
-    scenario.swarm.is_some() || scenario.liveness.healing.is_some() || scenario.faults.iter().any(may_restart)
+    scenario.swarm.is_some()
+        || scenario.liveness.healing.is_some()
+        || scenario.faults.iter().any(may_restart)
 }
 
 /// An empty list selects all nodes.
 fn list_selected_nodes(listed: &[NodeId], nodes: u32) -> BTreeSet<NodeId> {
-    if listed.is_empty() { (0..nodes).map(NodeId).collect() } else { listed.iter().copied().collect() }
+    if listed.is_empty() {
+        (0..nodes).map(NodeId).collect()
+    } else {
+        listed.iter().copied().collect()
+    }
 }
 
 fn find_value<'s>(settings: &'s Settings, key: &str) -> Option<&'s SettingValue> {
-    settings.iter().find(|(name, _)| *name == key).map(|(_, value)| value)
+    settings
+        .iter()
+        .find(|(name, _)| *name == key)
+        .map(|(_, value)| value)
 }
 
 /// A key without a literal default can still ask for nothing.
@@ -313,12 +428,22 @@ fn is_switched_off(value: &SettingValue) -> bool {
 }
 
 fn locate_key(table: &Value<'_>, key: &str) -> Option<Span> {
-    table.get_ref().as_table()?.get_key_value(key).map(|(name, _)| name.span())
+    table
+        .get_ref()
+        .as_table()?
+        .get_key_value(key)
+        .map(|(name, _)| name.span())
 }
 
 /// On the command line, a list with one element needs no brackets.
 fn find_list_element(list: Option<&Value<'_>>, name: &str) -> Option<Span> {
     let list = list?;
-    let elements = list.get_ref().as_array().map_or(std::slice::from_ref(list), |elements| &elements[..]);
-    elements.iter().find(|element| element.get_ref().as_str() == Some(name)).map(Value::span)
+    let elements = list
+        .get_ref()
+        .as_array()
+        .map_or(std::slice::from_ref(list), |elements| &elements[..]);
+    elements
+        .iter()
+        .find(|element| element.get_ref().as_str() == Some(name))
+        .map(Value::span)
 }

@@ -1,4 +1,5 @@
-//! Measures what a failure depends on: its faults, its seed, and the random choices after each point in time.
+//! Measures what a failure depends on: its faults, its seed, and the random choices after each
+//! point in time.
 
 use std::io;
 
@@ -55,20 +56,33 @@ fn serialize_time<S: serde::Serializer>(time: &SimTime, serializer: S) -> Result
 
 impl Ablation {
     pub(super) fn measure(search: &mut Search<'_>, original: &Case, shrunk: &Case) -> Self {
-        let tables = shrunk.draft.tables.iter().enumerate().filter(|(_, table)| table.header == FAULTS);
+        let tables = shrunk
+            .draft
+            .tables
+            .iter()
+            .enumerate()
+            .filter(|(_, table)| table.header == FAULTS);
         let scheduled = tables.take(MAX_TESTED_FAULTS).map(|(index, table)| {
-            (describe_fault(&table.settings), Edit::RemoveTables(vec![index]).apply(&shrunk.draft))
+            (
+                describe_fault(&table.settings),
+                Edit::RemoveTables(vec![index]).apply(&shrunk.draft),
+            )
         });
-        let random =
-            shrunk.random_faults.iter().map(|fault| (fault.describe(), fault.remove_from(&shrunk.draft)));
+        let random = shrunk
+            .random_faults
+            .iter()
+            .map(|fault| (fault.describe(), fault.remove_from(&shrunk.draft)));
 
         let faults = scheduled.chain(random).map_while(|(fault, without)| {
-            let needed = has_time(search).then(|| search.reproduce(&without, &shrunk.seed).is_none())?;
+            let needed =
+                has_time(search).then(|| search.reproduce(&without, &shrunk.seed).is_none())?;
             // An interrupted run does not fail.
             (!search.interrupt.is_interrupted()).then_some(FaultAblation { fault, needed })
         });
         let faults = faults.collect();
-        let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS).map(|i| Seed(FIRST_SEED + i).into()).collect();
+        let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS)
+            .map(|i| Seed(FIRST_SEED + i).into())
+            .collect();
         Ablation {
             faults,
             failing_seeds: count_failures(search, &shrunk.scenario, &other_seeds),
@@ -86,25 +100,43 @@ fn measure_futures(search: &Search<'_>, case: &Case) -> Option<Vec<FailingFuture
     let end = case.violation.at.unwrap_or(case.ended).as_ns();
     // A run that does not fail continues until its duration.
     let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
-    let events =
-        Some(case.size.events.saturating_mul(growth).max(1)).filter(|n| *n <= MAX_EVENTS_OF_PLOTTED_RUN)?;
+    let events = Some(case.size.events.saturating_mul(growth).max(1))
+        .filter(|n| *n <= MAX_EVENTS_OF_PLOTTED_RUN)?;
     let runs = (MAX_EVENTS_OF_FUTURES / FORK_TIMES / events).clamp(5, 50);
     let measure = |step: u64| {
-        let at = SimTime::from_ns((u128::from(end) * u128::from(step) / u128::from(FORK_TIMES)) as u64);
-        let earlier: Vec<Fork> = case.seed.forks.iter().copied().filter(|fork| fork.at < at).collect();
+        let at =
+            SimTime::from_ns((u128::from(end) * u128::from(step) / u128::from(FORK_TIMES)) as u64);
+        let earlier: Vec<Fork> = case
+            .seed
+            .forks
+            .iter()
+            .copied()
+            .filter(|fork| fork.at < at)
+            .collect();
         let continue_with = |seed: Seed| match at {
-            // A fork would keep the random choices of the start, such as the first election timeouts.
+            // A fork would keep the random choices of the start, such as the first election
+            // timeouts.
             SimTime::ZERO => seed.into(),
-            _ => ForkedSeed::new(case.seed.seed, &[&earlier[..], &[Fork { at, seed }]].concat()),
+            _ => ForkedSeed::new(
+                case.seed.seed,
+                &[&earlier[..], &[Fork { at, seed }]].concat(),
+            ),
         };
-        let seeds: Vec<ForkedSeed> = (0..runs).map(|i| continue_with(Seed(FIRST_SEED + i))).collect();
-        Some(FailingFutures { at, runs, failing: count_failures(search, &case.scenario, &seeds)? })
+        let seeds: Vec<ForkedSeed> = (0..runs)
+            .map(|i| continue_with(Seed(FIRST_SEED + i)))
+            .collect();
+        Some(FailingFutures {
+            at,
+            runs,
+            failing: count_failures(search, &case.scenario, &seeds)?,
+        })
     };
     (0..=FORK_TIMES).map(measure).collect()
 }
 
 fn count_failures(search: &Search<'_>, scenario: &Scenario, seeds: &[ForkedSeed]) -> Option<u64> {
-    let run = |i: u64| has_time(search).then(|| search.run(scenario, &seeds[i as usize], u64::MAX))?;
+    let run =
+        |i: u64| has_time(search).then(|| search.run(scenario, &seeds[i as usize], u64::MAX))?;
     let fails = |i: u64| run(i).map(|outcome| search.has_same_reason(&outcome));
     let mut failures = 0;
     let count = |_, fails: Option<bool>| {

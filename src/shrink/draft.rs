@@ -17,54 +17,82 @@ pub(super) struct Draft {
 }
 
 impl Draft {
-    /// Keeps only the keys that the scenario sets, and only the sections that influence a single run.
+    /// Keeps only the keys that the scenario sets, and only the sections that influence a single
+    /// run.
     pub(super) fn new(scenario: &Scenario) -> Self {
         let mut draft = Draft { tables: Vec::new() };
         draft.section_mut(TOP);
         for table in &scenario.tables {
-            let SectionSettings { header, settings: all } = table;
+            let SectionSettings {
+                header,
+                settings: all,
+            } = table;
             if header.contains("[expect]") || header == "[compare]" {
                 continue;
             }
             if header.starts_with("[[") {
-                draft.tables.push(SectionSettings { header: header.clone(), settings: Settings::default() });
+                draft.tables.push(SectionSettings {
+                    header: header.clone(),
+                    settings: Settings::default(),
+                });
             }
-            for (key, value) in table.list_merged_settings().filter(|(key, _)| all.is_set_by_scenario(key)) {
+            for (key, value) in table
+                .list_merged_settings()
+                .filter(|(key, _)| all.is_set_by_scenario(key))
+            {
                 draft.section_mut(header).insert_setting(key, value.clone());
             }
         }
-        ["description", "seed"].iter().for_each(|key| draft.section_mut(TOP).remove_setting(key));
+        ["description", "seed"]
+            .iter()
+            .for_each(|key| draft.section_mut(TOP).remove_setting(key));
         draft
     }
 
     /// Returns the last table with this header, and adds the table if it is missing.
     pub(super) fn section_mut(&mut self, header: &str) -> &mut Settings {
-        let index = self.tables.iter().rposition(|table| table.header == header).unwrap_or_else(|| {
-            self.tables.push(SectionSettings { header: header.to_owned(), settings: Settings::default() });
-            self.tables.len() - 1
-        });
+        let index = self
+            .tables
+            .iter()
+            .rposition(|table| table.header == header)
+            .unwrap_or_else(|| {
+                self.tables.push(SectionSettings {
+                    header: header.to_owned(),
+                    settings: Settings::default(),
+                });
+                self.tables.len() - 1
+            });
         &mut self.tables[index].settings
     }
 
     pub(super) fn list_faults(&self) -> impl Iterator<Item = &Settings> {
-        self.tables.iter().filter(|table| table.header == FAULTS).map(|table| &table.settings)
+        self.tables
+            .iter()
+            .filter(|table| table.header == FAULTS)
+            .map(|table| &table.settings)
     }
 
     pub(super) fn add_fault(&mut self, settings: Settings) {
-        self.tables.push(SectionSettings { header: FAULTS.to_owned(), settings });
+        self.tables.push(SectionSettings {
+            header: FAULTS.to_owned(),
+            settings,
+        });
     }
 
     pub(super) fn retain_faults(&mut self, keep: impl Fn(&Settings) -> bool) {
-        self.tables.retain(|table| table.header != FAULTS || keep(&table.settings));
+        self.tables
+            .retain(|table| table.header != FAULTS || keep(&table.settings));
     }
 
     pub(super) fn set_duration(&mut self, duration: SimDuration) {
-        self.section_mut(TOP).insert_setting("duration", SettingValue::Duration(duration));
+        self.section_mut(TOP)
+            .insert_setting("duration", SettingValue::Duration(duration));
         self.retain_faults(|fault| fault.duration("at").is_none_or(|at| at < duration));
     }
 
     pub(super) fn add_seed_and_description(mut self, seed: &ForkedSeed, description: &str) -> Self {
-        self.section_mut(TOP).insert_setting("description", SettingValue::Text(description.to_owned()));
+        self.section_mut(TOP)
+            .insert_setting("description", SettingValue::Text(description.to_owned()));
         self.section_mut(TOP).insert_setting("seed", seed.into());
         self
     }
@@ -77,9 +105,22 @@ impl Draft {
     }
 
     pub(super) fn to_toml(&self) -> String {
-        const FIRST_KEYS: [&str; 8] =
-            ["description", "protocol", "verdict", "kind", "command", "message", "target", "at"];
-        let rank = |key: &str| FIRST_KEYS.iter().position(|first| *first == key).unwrap_or(FIRST_KEYS.len());
+        const FIRST_KEYS: [&str; 8] = [
+            "description",
+            "protocol",
+            "verdict",
+            "kind",
+            "command",
+            "message",
+            "target",
+            "at",
+        ];
+        let rank = |key: &str| {
+            FIRST_KEYS
+                .iter()
+                .position(|first| *first == key)
+                .unwrap_or(FIRST_KEYS.len())
+        };
         let mut tables: Vec<&SectionSettings> = self.tables.iter().collect();
         tables.sort_by_key(|table| (table.header == "[expect]", table.header == FAULTS));
         let mut text = String::new();

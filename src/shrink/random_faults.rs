@@ -1,4 +1,5 @@
-//! Finds the faults that a probability of the network or the disks caused, and that `[[faults]]` does not list.
+//! Finds the faults that a probability of the network or the disks caused, and that `[[faults]]`
+//! does not list.
 
 use super::draft::Draft;
 use crate::engine::Counters;
@@ -79,10 +80,9 @@ pub(super) fn list_random_faults(draft: &Draft, counters: &Counters) -> Vec<Rand
     for spec in SPECS {
         let count = (spec.count)(counters);
         let is_set = || {
-            draft
-                .tables
-                .iter()
-                .any(|table| spec.is_in(table) && spec.keys.iter().any(|key| table.settings.has_key(key)))
+            draft.tables.iter().any(|table| {
+                spec.is_in(table) && spec.keys.iter().any(|key| table.settings.has_key(key))
+            })
         };
 
         // A scheduled fault of a disk increases the same counter as the probability.
@@ -103,13 +103,26 @@ impl RandomFaultSpec {
 impl RandomFault {
     /// Returns a phrase such as "1 failed sync (`disk.fail_sync`)".
     pub(super) fn describe(&self) -> String {
-        let RandomFaultSpec { section, keys, nouns: [one, many], .. } = self.spec;
-        format!("{} (`{section}.{}`)", pluralize(self.count, one, many), keys[0])
+        let RandomFaultSpec {
+            section,
+            keys,
+            nouns: [one, many],
+            ..
+        } = self.spec;
+        format!(
+            "{} (`{section}.{}`)",
+            pluralize(self.count, one, many),
+            keys[0]
+        )
     }
 
     pub(super) fn remove_from(&self, draft: &Draft) -> Draft {
         let mut draft = draft.clone();
-        for table in draft.tables.iter_mut().filter(|table| self.spec.is_in(table)) {
+        for table in draft
+            .tables
+            .iter_mut()
+            .filter(|table| self.spec.is_in(table))
+        {
             for key in self.spec.keys {
                 table.settings.remove_setting(key);
             }

@@ -1,7 +1,9 @@
-//! Runs variants of a failing scenario on all cores, and keeps each smaller variant that fails for the same reason.
+//! Runs variants of a failing scenario on all cores, and keeps each smaller variant that fails for
+//! the same reason.
 //!
-//! Almost every edit changes the rest of the run, so a variant often passes only because its timing changed.
-//! The search therefore also tries each variant with new seeds, and with slightly different times of its faults.
+//! Almost every edit changes the rest of the run, so a variant often passes only because its timing
+//! changed. The search therefore also tries each variant with new seeds, and with slightly
+//! different times of its faults.
 
 use std::io;
 
@@ -48,7 +50,10 @@ impl RunSize {
     /// `outcome` is a run of `scenario`, which has the tables of `draft`.
     pub(super) fn new(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> Self {
         let counters = &outcome.counters;
-        let by_chance: u64 = list_random_faults(draft, counters).iter().map(|fault| fault.count).sum();
+        let by_chance: u64 = list_random_faults(draft, counters)
+            .iter()
+            .map(|fault| fault.count)
+            .sum();
         // The replacement of a disk includes a crash.
         let is_part = |pair: &&[FaultOccurrence]| {
             (pair[0].kind, pair[1].kind, pair[0].at) == ("replace", "crash", pair[1].at)
@@ -82,10 +87,17 @@ impl Case {
     }
 }
 
-/// Estimates the effort of understanding a run. With logarithms, half as many faults are the same gain at any size.
+/// Estimates the effort of understanding a run. With logarithms, half as many faults are the same
+/// gain at any size.
 pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> f64 {
     let log = |count: u64| libm::log(count as f64);
-    let RunSize { faults, operations, events, nodes, clients } = RunSize::new(draft, scenario, outcome);
+    let RunSize {
+        faults,
+        operations,
+        events,
+        nodes,
+        clients,
+    } = RunSize::new(draft, scenario, outcome);
     let counters = &outcome.counters;
     let affected_messages =
         counters.messages_dropped + counters.messages_delayed + counters.messages_repeated;
@@ -109,10 +121,15 @@ pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outco
         + 0.002 * draft.to_toml().len() as f64
 }
 
-/// Two failures have the same reason if the same check fails first, with the same kind of violation.
+/// Two failures have the same reason if the same check fails first, with the same kind of
+/// violation.
 pub(crate) fn find_reason(outcome: &Outcome) -> Option<String> {
     let check = outcome.violation()?.name;
-    Some(outcome.cause().map_or_else(|| check.to_owned(), Cause::name_failure_kind))
+    Some(
+        outcome
+            .cause()
+            .map_or_else(|| check.to_owned(), Cause::name_failure_kind),
+    )
 }
 
 /// The start of a run costs about as much time as this number of events.
@@ -124,14 +141,17 @@ pub(super) struct Search<'a> {
     pub(super) environment: &'a Environment<'a>,
     pub(super) interrupt: Interrupt,
     reason: String,
-    /// True if the original run passes without its planted bugs. All variants must then pass without them too.
+    /// True if the original run passes without its planted bugs. All variants must then pass
+    /// without them too.
     has_control: bool,
-    /// Without a control run, settings such as timeouts stay until the last step. A setting without an effect on the
-    /// current run could have one after later edits, and its default could then cause another failure.
+    /// Without a control run, settings such as timeouts stay until the last step. A setting without
+    /// an effect on the current run could have one after later edits, and its default could then
+    /// cause another failure.
     pub(super) is_last_step: bool,
     exceeds_disk_limit: bool,
     pub(super) runs: u64,
-    /// The events of all runs so far. Unlike time, this measure is the same for all machines and thread counts.
+    /// The events of all runs so far. Unlike time, this measure is the same for all machines and
+    /// thread counts.
     pub(super) work: u64,
     next_seed: u64,
     /// The cases that the search has improved on, as long as their faults were random.
@@ -180,10 +200,23 @@ impl<'a> Search<'a> {
         Some(search)
     }
 
-    /// Returns `None` if the run was interrupted. A run with more than `max_events` events ends early.
-    pub(super) fn run(&self, scenario: &Scenario, seed: &ForkedSeed, max_events: u64) -> Option<Outcome> {
+    /// Returns `None` if the run was interrupted. A run with more than `max_events` events ends
+    /// early.
+    pub(super) fn run(
+        &self,
+        scenario: &Scenario,
+        seed: &ForkedSeed,
+        max_events: u64,
+    ) -> Option<Outcome> {
         let (runner, scenario) = (self.environment.runner, scenario.with_forks(seed));
-        run_guarded(runner, &scenario, seed.seed, &mut EventLimit { left: max_events }, &self.interrupt).ok()
+        run_guarded(
+            runner,
+            &scenario,
+            seed.seed,
+            &mut EventLimit { left: max_events },
+            &self.interrupt,
+        )
+        .ok()
     }
 
     pub(super) fn has_same_reason(&self, outcome: &Outcome) -> bool {
@@ -191,13 +224,22 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn record_injections(&self, scenario: &Scenario, seed: &ForkedSeed) -> InjectionLog {
-        let scenario = Scenario { records_injections: true, ..scenario.clone() };
-        self.run(&scenario, seed, u64::MAX).map(|outcome| outcome.injections).unwrap_or_default()
+        let scenario = Scenario {
+            records_injections: true,
+            ..scenario.clone()
+        };
+        self.run(&scenario, seed, u64::MAX)
+            .map(|outcome| outcome.injections)
+            .unwrap_or_default()
     }
 
     fn passes_without_bugs(&self, scenario: &Scenario, seed: &ForkedSeed, max_events: u64) -> bool {
-        let correct = Scenario { bugs: Vec::new(), ..scenario.clone() };
-        self.run(&correct, seed, max_events).is_some_and(|outcome| outcome.violation().is_none())
+        let correct = Scenario {
+            bugs: Vec::new(),
+            ..scenario.clone()
+        };
+        self.run(&correct, seed, max_events)
+            .is_some_and(|outcome| outcome.violation().is_none())
     }
 
     /// Returns the case if `draft` fails with `seed` for the original reason, whatever its cost.
@@ -207,7 +249,8 @@ impl<'a> Search<'a> {
         trial.found
     }
 
-    /// Returns the first of `seeds` with which `draft` fails for the original reason, and which `accepts` accepts.
+    /// Returns the first of `seeds` with which `draft` fails for the original reason, and which
+    /// `accepts` accepts.
     fn try_seeds(
         &self,
         draft: &Draft,
@@ -215,20 +258,32 @@ impl<'a> Search<'a> {
         max_events: u64,
         accepts: impl Fn(&Case) -> bool,
     ) -> Trial {
-        let mut trial = Trial { work: EVENTS_PER_START, ..Trial::default() };
-        let Some(scenario) = (self.environment.read)(&draft.to_toml()) else { return trial };
+        let mut trial = Trial {
+            work: EVENTS_PER_START,
+            ..Trial::default()
+        };
+        let Some(scenario) = (self.environment.read)(&draft.to_toml()) else {
+            return trial;
+        };
         for (index, seed) in seeds.iter().enumerate() {
             if index > 0 && self.is_cancelled() {
                 break;
             }
-            let Some(outcome) = self.run(&scenario, seed, max_events) else { break };
+            let Some(outcome) = self.run(&scenario, seed, max_events) else {
+                break;
+            };
             let events = outcome.counters.events;
             (trial.runs, trial.work) = (trial.runs + 1, trial.work + events + EVENTS_PER_START);
             let is_complete = events < max_events;
             let case = (is_complete && self.has_same_reason(&outcome))
                 .then(|| Case::new(draft, &scenario, &outcome));
-            let Some(case) = case.flatten().filter(&accepts) else { continue };
-            let damages_disks = scenario.faults.iter().any(|fault| fault.action.damages_durable_data());
+            let Some(case) = case.flatten().filter(&accepts) else {
+                continue;
+            };
+            let damages_disks = scenario
+                .faults
+                .iter()
+                .any(|fault| fault.action.damages_durable_data());
             let checks_disks = damages_disks && !self.exceeds_disk_limit;
             if !(checks_disks && self.record_injections(&scenario, seed).exceeds_disk_limit)
                 && (!self.has_control || self.passes_without_bugs(&scenario, seed, max_events))
@@ -240,8 +295,9 @@ impl<'a> Search<'a> {
         trial
     }
 
-    /// Tries each edit of `list_edits` once, and applies each edit that lowers the cost. An edit gets `new_seeds`
-    /// new seeds after the current one. The pass ends early when the total work reaches `max_work`.
+    /// Tries each edit of `list_edits` once, and applies each edit that lowers the cost. An edit
+    /// gets `new_seeds` new seeds after the current one. The pass ends early when the total work
+    /// reaches `max_work`.
     pub(super) fn pass(
         &mut self,
         best: &mut Case,
@@ -262,14 +318,16 @@ impl<'a> Search<'a> {
                 break;
             };
             let earlier = std::mem::replace(best, smaller);
-            self.random_cases.extend(Some(earlier).filter(|case| !has_explicit_faults(&case.draft)));
+            self.random_cases
+                .extend(Some(earlier).filter(|case| !has_explicit_faults(&case.draft)));
             position += index;
         }
         best.cost < cost_before
     }
 
     fn try_edit(&self, best: &Case, edit: &Edit, new_seeds: std::ops::Range<u64>) -> Trial {
-        // Without a control run, only an unchanged run proves that the edit did not cause the failure.
+        // Without a control run, only an unchanged run proves that the edit did not cause the
+        // failure.
         let must_keep_run = edit.changes_assumptions(&best.draft) && !self.has_control;
         if must_keep_run != self.is_last_step {
             return Trial::default();
@@ -281,10 +339,13 @@ impl<'a> Search<'a> {
         let (perturbations, new_seeds): (Vec<Seed>, _) =
             new_seeds.partition(|seed| can_perturb && seed.0 % 2 == 0);
         let own_seed = (*edit != Edit::Nothing).then(|| best.seed.clone());
-        let seeds: Vec<ForkedSeed> =
-            own_seed.into_iter().chain(new_seeds.into_iter().map(Into::into)).collect();
-        let accepts =
-            |case: &Case| case.cost < best.cost - MIN_GAIN && (!must_keep_run || case.digest == best.digest);
+        let seeds: Vec<ForkedSeed> = own_seed
+            .into_iter()
+            .chain(new_seeds.into_iter().map(Into::into))
+            .collect();
+        let accepts = |case: &Case| {
+            case.cost < best.cost - MIN_GAIN && (!must_keep_run || case.digest == best.digest)
+        };
         let mut trial = self.try_seeds(&draft, &seeds, limit_events(best), accepts);
         // Other times do not repair an invalid scenario.
         let is_valid = trial.runs > 0 || seeds.is_empty();
@@ -293,14 +354,23 @@ impl<'a> Search<'a> {
                 break;
             }
             let own_seed = std::slice::from_ref(&best.seed);
-            let next = self.try_seeds(&perturb_faults(&draft, seed), own_seed, limit_events(best), accepts);
-            trial = Trial { runs: trial.runs + next.runs, work: trial.work + next.work, ..next };
+            let next = self.try_seeds(
+                &perturb_faults(&draft, seed),
+                own_seed,
+                limit_events(best),
+                accepts,
+            );
+            trial = Trial {
+                runs: trial.runs + next.runs,
+                work: trial.work + next.work,
+                ..next
+            };
         }
         trial
     }
 
-    /// Makes the random choices of `best` explicit with `convert`. If the failure then disappears, the function tries
-    /// other failing seeds, and then the earlier, larger cases.
+    /// Makes the random choices of `best` explicit with `convert`. If the failure then disappears,
+    /// the function tries other failing seeds, and then the earlier, larger cases.
     pub(super) fn convert(
         &mut self,
         best: &Case,
@@ -311,21 +381,48 @@ impl<'a> Search<'a> {
         self.ignore_earlier_interrupt();
         let earlier = std::mem::take(&mut self.random_cases);
         let try_conversion = |search: &Self, case: &Case| {
-            let converted = convert(&case.draft, &search.record_injections(&case.scenario, &case.seed));
+            let converted = convert(
+                &case.draft,
+                &search.record_injections(&case.scenario, &case.seed),
+            );
             let is_valid = |draft: &Draft| (search.environment.read)(&draft.to_toml()).is_some();
             let converted = remove_rejected_faults(converted, is_valid);
-            search.try_seeds(&converted, std::slice::from_ref(&case.seed), u64::MAX, |_| true)
+            search.try_seeds(
+                &converted,
+                std::slice::from_ref(&case.seed),
+                u64::MAX,
+                |_| true,
+            )
         };
         let try_seed = |search: &Self, _, seed: u64| {
-            let trial = search.try_seeds(&best.draft, &[Seed(seed).into()], limit_events(best), |_| true);
-            let Some(case) = &trial.found else { return trial };
+            let trial = search.try_seeds(
+                &best.draft,
+                &[Seed(seed).into()],
+                limit_events(best),
+                |_| true,
+            );
+            let Some(case) = &trial.found else {
+                return trial;
+            };
             let converted = try_conversion(search, case);
-            Trial { runs: trial.runs + converted.runs, work: 2 * trial.work + converted.work, ..converted }
+            Trial {
+                runs: trial.runs + converted.runs,
+                work: 2 * trial.work + converted.work,
+                ..converted
+            }
         };
         try_conversion(self, best)
             .found
-            .or_else(|| self.find_first(MAX_SEEDS, 1, max_work, best.size, try_seed).map(|(_, case)| case))
-            .or_else(|| earlier.iter().rev().find_map(|case| try_conversion(self, case).found))
+            .or_else(|| {
+                self.find_first(MAX_SEEDS, 1, max_work, best.size, try_seed)
+                    .map(|(_, case)| case)
+            })
+            .or_else(|| {
+                earlier
+                    .iter()
+                    .rev()
+                    .find_map(|case| try_conversion(self, case).found)
+            })
     }
 
     /// After an interrupt, the search still needs a few runs to finish its scenario.
@@ -335,8 +432,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Runs `count` tasks in parallel, and returns the first task in their order that finds a case. Each task
-    /// receives its index, and the first of `seeds_per_task` unused seeds.
+    /// Runs `count` tasks in parallel, and returns the first task in their order that finds a case.
+    /// Each task receives its index, and the first of `seeds_per_task` unused seeds.
     fn find_first(
         &mut self,
         count: usize,
@@ -346,19 +443,36 @@ impl<'a> Search<'a> {
         task: impl Fn(&Self, usize, u64) -> Trial + Sync,
     ) -> Option<(usize, Case)> {
         let (mut runs, mut work, mut tasks, mut found) = (self.runs, self.work, 0, None);
-        let Environment { threads, report_progress, .. } = *self.environment;
-        let run_task = |index: u64| task(self, index as usize, self.next_seed + index * seeds_per_task);
-        let _ = in_order_with_window(count as u64, threads, 4 * threads, run_task, |index, trial: Trial| {
-            (runs, work, tasks) = (runs + trial.runs, work + trial.work, index + 1);
-            report_progress(Progress::Searching { runs, work, size });
-            found = trial.found.map(|case| (index as usize, case));
-            if found.is_some() || work >= max_work || self.is_out_of_time(max_work) {
-                Err(Done)
-            } else {
-                Ok(())
-            }
-        });
-        (self.runs, self.work, self.next_seed) = (runs, work, self.next_seed + tasks * seeds_per_task);
+        let Environment {
+            threads,
+            report_progress,
+            ..
+        } = *self.environment;
+        let run_task = |index: u64| {
+            task(
+                self,
+                index as usize,
+                self.next_seed + index * seeds_per_task,
+            )
+        };
+        let _ = in_order_with_window(
+            count as u64,
+            threads,
+            4 * threads,
+            run_task,
+            |index, trial: Trial| {
+                (runs, work, tasks) = (runs + trial.runs, work + trial.work, index + 1);
+                report_progress(Progress::Searching { runs, work, size });
+                found = trial.found.map(|case| (index as usize, case));
+                if found.is_some() || work >= max_work || self.is_out_of_time(max_work) {
+                    Err(Done)
+                } else {
+                    Ok(())
+                }
+            },
+        );
+        (self.runs, self.work, self.next_seed) =
+            (runs, work, self.next_seed + tasks * seeds_per_task);
         found
     }
 
@@ -366,12 +480,19 @@ impl<'a> Search<'a> {
         self.work >= max_work || self.is_out_of_time(max_work)
     }
 
-    /// Each step of the search gets the same share of the time as of the work. After Ctrl-C, no time is left.
+    /// Each step of the search gets the same share of the time as of the work. After Ctrl-C, no
+    /// time is left.
     fn is_out_of_time(&self, max_work: u64) -> bool {
         /// The measurements for the report get the remaining time.
         const SEARCH_SHARE: f64 = 0.85;
-        let Environment { interrupt, elapsed_share, max_work: total, .. } = *self.environment;
-        interrupt.is_interrupted() || elapsed_share() >= SEARCH_SHARE * max_work as f64 / total as f64
+        let Environment {
+            interrupt,
+            elapsed_share,
+            max_work: total,
+            ..
+        } = *self.environment;
+        interrupt.is_interrupted()
+            || elapsed_share() >= SEARCH_SHARE * max_work as f64 / total as f64
     }
 
     fn is_cancelled(&self) -> bool {
@@ -384,13 +505,16 @@ fn limit_events(best: &Case) -> u64 {
     best.size.events + best.size.events / 2 + 300
 }
 
-/// Returns true if no fault of the draft has a random time, and the draft loses no messages at random.
+/// Returns true if no fault of the draft has a random time, and the draft loses no messages at
+/// random.
 pub(super) fn has_explicit_faults(draft: &Draft) -> bool {
     let is_fixed = |(_, value): (&str, &SettingValue)| match value {
         SettingValue::Latency(latency) => matches!(latency, Latency::Constant(_)),
         _ => true,
     };
-    draft.list_faults().all(|fault| is_explicit(fault) && fault.iter().all(is_fixed))
+    draft
+        .list_faults()
+        .all(|fault| is_explicit(fault) && fault.iter().all(is_fixed))
         && !has_random_losses(draft)
 }
 

@@ -1,4 +1,5 @@
-//! Compares explicit faults with the random runs that they come from, and tests the limits of the search.
+//! Compares explicit faults with the random runs that they come from, and tests the limits of the
+//! search.
 
 use super::explicit::{
     make_delays_explicit, make_faults_explicit, make_losses_explicit, remove_rejected_faults,
@@ -11,26 +12,41 @@ use crate::scenario::{self, Source};
 
 fn try_read(text: &str) -> Option<Scenario> {
     scenario::read(
-        Source { path: "test.toml", name: "test".into(), text: text.as_bytes() },
+        Source {
+            path: "test.toml",
+            name: "test".into(),
+            text: text.as_bytes(),
+        },
         &registry::specs(),
     )
     .ok()
 }
 
 fn run(text: &str, seed: u64) -> (Scenario, Outcome) {
-    let scenario = Scenario { records_injections: true, ..try_read(text).expect(text) };
+    let scenario = Scenario {
+        records_injections: true,
+        ..try_read(text).expect(text)
+    };
     let outcome = registry::run(&scenario, Seed(seed), &mut ());
     (scenario, outcome)
 }
 
-/// The clients must see exactly the same operations, at the same times. Returns the converted draft of seed 0.
+/// The clients must see exactly the same operations, at the same times. Returns the converted draft
+/// of seed 0.
 fn assert_same_history(keys: &str, convert: impl Fn(&Draft, &InjectionLog) -> Draft) -> Draft {
     let text = format!("protocol = 'raft'\nduration = '2s'\nclients.think = '50ms'\n{keys}");
     let mut drafts = (0..4).map(|seed| {
         let (scenario, outcome) = run(&text, seed);
         let draft = convert(&Draft::new(&scenario), &outcome.injections);
-        assert!(has_explicit_faults(&draft) && draft.list_faults().count() > 0, "{}", draft.to_toml());
-        assert!(run(&draft.to_toml(), seed).1.history == outcome.history, "seed {seed} of {keys}");
+        assert!(
+            has_explicit_faults(&draft) && draft.list_faults().count() > 0,
+            "{}",
+            draft.to_toml()
+        );
+        assert!(
+            run(&draft.to_toml(), seed).1.history == outcome.history,
+            "seed {seed} of {keys}"
+        );
         draft
     });
     let first = drafts.next().unwrap();
@@ -54,8 +70,12 @@ fn explicit_faults_repeat_the_random_run() {
         "kind = 'degrade', from = 'random', loss = 0.3",
         "kind = 'stall_disk', target = 'random'",
     ] {
-        let times = "every = { uniform = ['300ms', '600ms'] }, for = { uniform = ['10ms', '250ms'] }";
-        assert_same_history(&format!("faults = [{{ {fault}, {times} }}]"), make_faults_explicit);
+        let times =
+            "every = { uniform = ['300ms', '600ms'] }, for = { uniform = ['10ms', '250ms'] }";
+        assert_same_history(
+            &format!("faults = [{{ {fault}, {times} }}]"),
+            make_faults_explicit,
+        );
     }
 }
 
@@ -79,17 +99,23 @@ clients.calm_share = 1.0";
             let draft = Draft::new(&create_scenario_for_seed(&swarm, Seed(*seed)));
             let (_, random) = run(&draft.to_toml(), *seed);
             let is_valid = |draft: &Draft| try_read(&draft.to_toml()).is_some();
-            let explicit = remove_rejected_faults(make_faults_explicit(&draft, &random.injections), is_valid);
+            let explicit =
+                remove_rejected_faults(make_faults_explicit(&draft, &random.injections), is_valid);
             run(&explicit.to_toml(), *seed).1.operations == random.operations
         };
         let repeated = (0..SEEDS).filter(is_repeated).count() as u64;
-        assert!(repeated >= SEEDS * 3 / 4, "{}: {repeated} of {SEEDS}", protocol.name);
+        assert!(
+            repeated >= SEEDS * 3 / 4,
+            "{}: {repeated} of {SEEDS}",
+            protocol.name
+        );
     }
 }
 
 #[test]
 fn explicit_fault_follows_its_critical_moment() {
-    let fault = "faults = [{ kind = 'crash', target = 'itself', when = { moment = 'elected', nth = 1 }, for = '9ms' }]";
+    let fault = "faults = [{ kind = 'crash', target = 'itself', when = { moment = 'elected', nth \
+         = 1 }, for = '9ms' }]";
     assert_same_history(fault, make_faults_explicit);
 }
 
@@ -112,7 +138,10 @@ fn delay_faults_repeat_random_latencies() {
 fn log_reports_too_many_damaged_disks() {
     for (nodes, is_too_many) in [("[0]", false), ("[0, 1]", true)] {
         let fault = format!("faults = [{{ kind = 'replace', target = {nodes}, at = '1s' }}]");
-        let (_, outcome) = run(&format!("protocol = 'paxos'\nnodes = 3\nduration = '2s'\n{fault}"), 0);
+        let (_, outcome) = run(
+            &format!("protocol = 'paxos'\nnodes = 3\nduration = '2s'\n{fault}"),
+            0,
+        );
         assert_eq!(outcome.injections.exceeds_disk_limit, is_too_many);
     }
 }
@@ -121,7 +150,9 @@ fn log_reports_too_many_damaged_disks() {
 fn shrink_first_failure(text: &str, max_runs: u64, elapsed_share: f64) -> ShrunkScenario {
     let scenario = try_read(text).expect(text);
     let mut outcomes = (0..100).map(|seed| registry::run(&scenario, Seed(seed), &mut ()));
-    let outcome = outcomes.find(|outcome| outcome.violation().is_some()).unwrap();
+    let outcome = outcomes
+        .find(|outcome| outcome.violation().is_some())
+        .unwrap();
     let interrupt = Interrupt::default();
     let environment = Environment {
         runner: &registry::run,
@@ -139,32 +170,59 @@ fn shrink_first_failure(text: &str, max_runs: u64, elapsed_share: f64) -> Shrunk
     let shrunk = shrink(&scenario, &outcome, &environment).unwrap();
     let small = try_read(&shrunk.text).unwrap();
     let reason = search::find_reason;
-    assert_eq!(reason(&registry::run(&small, small.seed, &mut ())), reason(&outcome), "{}", shrunk.text);
+    assert_eq!(
+        reason(&registry::run(&small, small.seed, &mut ())),
+        reason(&outcome),
+        "{}",
+        shrunk.text
+    );
     shrunk
 }
 
 #[test]
 fn interrupt_keeps_the_smallest_scenario_so_far() {
-    let shrunk =
-        shrink_first_failure("protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']", 40, 0.0);
-    assert!(shrunk.ablation.failing_seeds.is_none() && shrunk.runs < 100, "{} runs", shrunk.runs);
+    let shrunk = shrink_first_failure(
+        "protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']",
+        40,
+        0.0,
+    );
+    assert!(
+        shrunk.ablation.failing_seeds.is_none() && shrunk.runs < 100,
+        "{} runs",
+        shrunk.runs
+    );
     assert!(shrunk.has_explicit_faults && shrunk.size.faults < shrunk.original_size.faults);
 }
 
 /// Without a planted bug, no control run shows whether a changed setting caused the failure.
 #[test]
 fn settings_that_change_the_run_stay_without_a_control() {
-    let text = "protocol = 'primary-secondary'\nduration = '3s'\ncheck.levels = ['linearizable']\n\
-        [primary-secondary]\nform = 'asynchronous'\nreads = 'any'\npush_interval = '77ms'\nmax_sessions = 4000";
+    let text = "protocol = 'primary-secondary'\n\
+         duration = '3s'\n\
+         check.levels = ['linearizable']\n\
+         [primary-secondary]\n\
+         form = 'asynchronous'\n\
+         reads = 'any'\n\
+         push_interval = '77ms'\n\
+         max_sessions = 4000";
     let shrunk = shrink_first_failure(text, u64::MAX, 0.0);
-    assert!(shrunk.text.contains("asynchronous") && !shrunk.text.contains("max_sessions"), "{}", shrunk.text);
+    assert!(
+        shrunk.text.contains("asynchronous") && !shrunk.text.contains("max_sessions"),
+        "{}",
+        shrunk.text
+    );
 }
 
 /// With the default of a removed timeout, a run could stall for an unrelated reason.
 #[test]
 fn stall_without_a_control_keeps_all_protocol_settings() {
-    let text = "protocol = 'raft'\nnodes = 3\nduration = '3s'\nclients.count = 1\nliveness.within = '100ms'\n\
-        faults = [{ kind = 'crash', target = 'all', at = '1s', for = '1ms' }]\nraft.max_entries = 63";
+    let text = "protocol = 'raft'\n\
+         nodes = 3\n\
+         duration = '3s'\n\
+         clients.count = 1\n\
+         liveness.within = '100ms'\n\
+         faults = [{ kind = 'crash', target = 'all', at = '1s', for = '1ms' }]\n\
+         raft.max_entries = 63";
     let shrunk = shrink_first_failure(text, u64::MAX, 0.0);
     assert!(
         shrunk.text.contains("\"liveness\"") && shrunk.text.contains("max_entries = 63"),
@@ -180,7 +238,12 @@ fn timeout_also_ends_the_measurements() {
         u64::MAX,
         1.0,
     );
-    let Ablation { faults, failing_seeds, futures, .. } = shrunk.ablation;
+    let Ablation {
+        faults,
+        failing_seeds,
+        futures,
+        ..
+    } = shrunk.ablation;
     assert_eq!((faults.len(), failing_seeds, futures.len()), (0, None, 0));
     assert!(shrunk.runs < 10, "{} runs", shrunk.runs);
 }
@@ -191,13 +254,21 @@ fn degraded_link_does_not_become_a_long_list_of_drops() {
         network.latency = '1ms'\nclients.think = '50ms'\n\
         faults = [{ kind = 'degrade', loss = 0.3, at = '300ms', for = '2s' }]";
     let shrunk = shrink_first_failure(text, u64::MAX, 0.0);
-    assert!(shrunk.size.faults <= MAX_READABLE_FAULTS && shrunk.removed_kinds.is_empty(), "{}", shrunk.text);
+    assert!(
+        shrunk.size.faults <= MAX_READABLE_FAULTS && shrunk.removed_kinds.is_empty(),
+        "{}",
+        shrunk.text
+    );
 }
 
 #[test]
 fn fault_that_the_protocol_does_not_tolerate_can_be_shrunk() {
     let text = include_str!("../../scenarios/canary/raft-lying-disk.toml");
-    assert!(shrink_first_failure(text, 200, 0.0).text.contains("lying_disk"));
+    assert!(
+        shrink_first_failure(text, 200, 0.0)
+            .text
+            .contains("lying_disk")
+    );
 }
 
 #[test]
@@ -212,8 +283,12 @@ fn reason_has_the_kind_of_contradiction_and_no_message() {
         find_reason(&outcome).unwrap()
     };
 
-    let stale = reason(include_str!("../../scenarios/bugs/raft/reads-unconfirmed.toml"));
+    let stale = reason(include_str!(
+        "../../scenarios/bugs/raft/reads-unconfirmed.toml"
+    ));
     assert_eq!(stale, "linearizability/overwritten-value");
-    let failed = reason(include_str!("../../scenarios/bugs/aerospike/fails-write-in-doubt.toml"));
+    let failed = reason(include_str!(
+        "../../scenarios/bugs/aerospike/fails-write-in-doubt.toml"
+    ));
     assert_eq!(failed, "linearizability/failed-write");
 }

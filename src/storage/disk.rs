@@ -2,8 +2,9 @@
 //!
 //! A sync covers all earlier writes. A crash keeps a random prefix of the unsynced writes.
 //!
-//! After a failed sync, a random prefix of its writes remains on the disk. Later syncs do not repeat the lost
-//! writes (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020).
+//! After a failed sync, a random prefix of its writes remains on the disk. Later syncs do not
+//! repeat the lost writes (Rebello et al., "Can Applications Recover from fsync Failures?", ATC
+//! 2020).
 
 use std::collections::VecDeque;
 
@@ -21,8 +22,8 @@ pub(crate) struct Disk<R> {
 struct Journal<R> {
     id: JournalId,
     durable: Vec<Result<R, Damaged>>,
-    /// The first `false_reports` writes are not durable, although the disk reported them as durable. The
-    /// current sync covers the next `sync_size` writes.
+    /// The first `false_reports` writes are not durable, although the disk reported them as
+    /// durable. The current sync covers the next `sync_size` writes.
     pending: VecDeque<(Ticket, Write<R>)>,
     false_reports: usize,
     sync_size: usize,
@@ -56,22 +57,37 @@ pub(crate) enum SyncResult {
 
 impl<R: Clone> Disk<R> {
     pub(crate) fn new() -> Self {
-        Disk { journals: Vec::new(), faults: ActiveDiskFaults::default(), is_spare: false }
+        Disk {
+            journals: Vec::new(),
+            faults: ActiveDiskFaults::default(),
+            is_spare: false,
+        }
     }
 
     #[inline(always)]
-    pub(crate) fn write(&mut self, now: SimTime, journal: JournalId, write: Write<R>, ticket: Ticket) {
+    pub(crate) fn write(
+        &mut self,
+        now: SimTime,
+        journal: JournalId,
+        write: Write<R>,
+        ticket: Ticket,
+    ) {
         if now < self.faults.full_until {
             self.faults.broken = self.faults.broken.or(Some(DiskError::Full));
         }
         let write = self.faults.broken.map_or(write, Write::Refused);
-        self.find_or_create_journal(journal).pending.push_back((ticket, write));
+        self.find_or_create_journal(journal)
+            .pending
+            .push_back((ticket, write));
     }
 
     #[inline(always)]
     pub(crate) fn write_durably(&mut self, journal: JournalId, write: Write<R>) {
         let journal = self.find_or_create_journal(journal);
-        debug_assert!(journal.pending.is_empty(), "a durable write must not overtake a pending one");
+        debug_assert!(
+            journal.pending.is_empty(),
+            "a durable write must not overtake a pending one"
+        );
         make_write_durable(&mut journal.durable, write);
     }
 
@@ -116,7 +132,11 @@ impl<R: Clone> Disk<R> {
             let failed = journal.pending.split_off(journal.false_reports);
             let writes = failed.len() as u64;
             for (place, (ticket, write)) in failed.into_iter().enumerate() {
-                let error = if let Write::Refused(error) = write { error } else { DiskError::SyncFailed };
+                let error = if let Write::Refused(error) = write {
+                    error
+                } else {
+                    DiskError::SyncFailed
+                };
                 results.push_back((ticket, Err(error)));
                 if place < kept {
                     make_write_durable(&mut journal.durable, write);
@@ -126,10 +146,15 @@ impl<R: Clone> Disk<R> {
         }
         let is_lying = now < self.faults.lying_until;
         let journal = self.find_or_create_journal(journal);
-        let covered = journal.false_reports..journal.false_reports + std::mem::take(&mut journal.sync_size);
+        let covered =
+            journal.false_reports..journal.false_reports + std::mem::take(&mut journal.sync_size);
         let mut refused = 0;
         for (ticket, write) in journal.pending.range(covered.clone()) {
-            let result = if let Write::Refused(error) = write { Err(*error) } else { Ok(()) };
+            let result = if let Write::Refused(error) = write {
+                Err(*error)
+            } else {
+                Ok(())
+            };
             refused += u64::from(result == Err(DiskError::Full));
             results.push_back((*ticket, result));
         }
@@ -143,7 +168,11 @@ impl<R: Clone> Disk<R> {
     }
 
     /// Loses a random suffix of the unsynced writes.
-    pub(crate) fn simulate_crash(&mut self, config: &DiskConfig, draws: &mut impl Draw) -> LostWriteCounts {
+    pub(crate) fn simulate_crash(
+        &mut self,
+        config: &DiskConfig,
+        draws: &mut impl Draw,
+    ) -> LostWriteCounts {
         let mut loss = LostWriteCounts::default();
         self.faults.broken = None;
         for journal in &mut self.journals {
@@ -153,9 +182,16 @@ impl<R: Clone> Disk<R> {
             if pending.is_empty() {
                 continue;
             }
-            let (survivors, torn) = (draws.below(pending.len() as u64 + 1), draws.chance(config.torn));
+            let (survivors, torn) = (
+                draws.below(pending.len() as u64 + 1),
+                draws.chance(config.torn),
+            );
             // After a lost write, a journal also loses all later writes.
-            let (survivors, torn) = if false_reports > 0 { (0, false) } else { (survivors, torn) };
+            let (survivors, torn) = if false_reports > 0 {
+                (0, false)
+            } else {
+                (survivors, torn)
+            };
             for (i, (_, write)) in pending.into_iter().enumerate() {
                 match write {
                     Write::Refused(_) => {}
@@ -179,37 +215,64 @@ impl<R: Clone> Disk<R> {
     pub(crate) fn recover_records(&mut self) -> Vec<(JournalId, Vec<Result<R, Damaged>>)> {
         let read = self.read_durable_records();
         for journal in &mut self.journals {
-            journal.durable.retain(|record| !matches!(record, Err(Damaged::Torn)));
+            journal
+                .durable
+                .retain(|record| !matches!(record, Err(Damaged::Torn)));
         }
         read
     }
 
     pub(crate) fn read_durable_records(&self) -> Vec<(JournalId, Vec<Result<R, Damaged>>)> {
-        self.journals.iter().map(|journal| (journal.id, journal.durable.clone())).collect()
+        self.journals
+            .iter()
+            .map(|journal| (journal.id, journal.durable.clone()))
+            .collect()
     }
 
     fn find_or_create_journal(&mut self, id: JournalId) -> &mut Journal<R> {
-        let place = self.journals.iter().position(|journal| journal.id == id).unwrap_or_else(|| {
-            let (durable, pending) = (Vec::new(), VecDeque::new());
-            self.journals.push(Journal { id, durable, pending, false_reports: 0, sync_size: 0 });
-            self.journals.len() - 1
-        });
+        let place = self
+            .journals
+            .iter()
+            .position(|journal| journal.id == id)
+            .unwrap_or_else(|| {
+                let (durable, pending) = (Vec::new(), VecDeque::new());
+                self.journals.push(Journal {
+                    id,
+                    durable,
+                    pending,
+                    false_reports: 0,
+                    sync_size: 0,
+                });
+                self.journals.len() - 1
+            });
         &mut self.journals[place]
     }
 
     /// Returns the journals whose syncs the faults delayed.
     pub(crate) fn clear_disk_faults(&mut self, now: SimTime) -> Vec<JournalId> {
         let was_late = self.faults.find_end_of_stall(now).is_some() || !self.faults.slow.is_empty();
-        let ActiveDiskFaults { had_fault, broken, .. } = self.faults;
+        let ActiveDiskFaults {
+            had_fault, broken, ..
+        } = self.faults;
         // The write error in `broken` remains, because the process has not received this error yet.
-        self.faults = ActiveDiskFaults { had_fault, broken, ..ActiveDiskFaults::default() };
-        let waiting = self.journals.iter().filter(|journal| was_late && journal.sync_size > 0);
+        self.faults = ActiveDiskFaults {
+            had_fault,
+            broken,
+            ..ActiveDiskFaults::default()
+        };
+        let waiting = self
+            .journals
+            .iter()
+            .filter(|journal| was_late && journal.sync_size > 0);
         waiting.map(|journal| journal.id).collect()
     }
 
     /// Returns false if the disk has no intact record.
     pub(crate) fn corrupt_record(&mut self, draws: &mut impl Draw) -> bool {
-        let records = self.journals.iter_mut().flat_map(|journal| &mut journal.durable);
+        let records = self
+            .journals
+            .iter_mut()
+            .flat_map(|journal| &mut journal.durable);
         let mut intact: Vec<_> = records.filter(|record| record.is_ok()).collect();
         if intact.is_empty() {
             return false;
@@ -220,18 +283,26 @@ impl<R: Clone> Disk<R> {
     }
 
     pub(crate) fn replace_with_empty_disk(&mut self) {
-        *self = Disk { is_spare: true, ..Disk::new() };
+        *self = Disk {
+            is_spare: true,
+            ..Disk::new()
+        };
     }
 
     /// Returns true if the disk replaces a lost disk and contains no complete record.
     pub(crate) fn is_empty_replacement_disk(&self) -> bool {
         let is_torn = |record: &Result<R, Damaged>| matches!(record, Err(Damaged::Torn));
-        self.is_spare && self.journals.iter().all(|journal| journal.durable.iter().all(is_torn))
+        self.is_spare
+            && self
+                .journals
+                .iter()
+                .all(|journal| journal.durable.iter().all(is_torn))
     }
 
     /// Returns true if all writes that the disk reported as durable are readable.
     pub(crate) fn has_all_synced_writes(&self, now: SimTime) -> bool {
-        let is_intact = |one: &Journal<R>| one.false_reports == 0 && one.durable.iter().all(Result::is_ok);
+        let is_intact =
+            |one: &Journal<R>| one.false_reports == 0 && one.durable.iter().all(Result::is_ok);
         now >= self.faults.lying_until && self.journals.iter().all(is_intact)
     }
 }
@@ -269,7 +340,11 @@ impl DiskFault {
 
     /// A slow sync can outlast its fault. Without faults, a sync takes at most `max_sync`.
     pub(crate) fn max_effect_after_end(self, max_sync: SimDuration) -> SimDuration {
-        if let DiskFault::Slow { factor, by } = self { max_sync * factor + by } else { SimDuration::ZERO }
+        if let DiskFault::Slow { factor, by } = self {
+            max_sync * factor + by
+        } else {
+            SimDuration::ZERO
+        }
     }
 }
 
@@ -283,7 +358,8 @@ pub(crate) struct ActiveDiskFaults {
     /// Contains the end time, the factor and the additional delay of each slowdown.
     slow: Vec<(SimTime, u64, SimDuration)>,
     failing: u64,
-    /// After a write error, all writes fail until the process is notified, so that the journal has no gap.
+    /// After a write error, all writes fail until the process is notified, so that the journal has
+    /// no gap.
     pub(crate) broken: Option<DiskError>,
 }
 
@@ -303,7 +379,10 @@ impl ActiveDiskFaults {
     /// `takes` is the duration of the sync without faults.
     fn calculate_slowed_sync_duration(&mut self, now: SimTime, takes: SimDuration) -> SimDuration {
         self.slow.retain(|(until, ..)| *until > now);
-        self.slow.iter().fold(takes, |takes, (_, factor, by)| takes * *factor + *by).min(LONGEST_SYNC)
+        self.slow
+            .iter()
+            .fold(takes, |takes, (_, factor, by)| takes * *factor + *by)
+            .min(LONGEST_SYNC)
     }
 
     pub(crate) fn find_end_of_stall(&self, now: SimTime) -> Option<SimTime> {

@@ -25,17 +25,17 @@ settings! {
     /// The behaviour of the nodes' disks.
     #[derive(Clone, PartialEq, Debug)]
     pub struct DiskConfig {
-        /// Duration of a disk sync. Writes that arrive during a sync wait for the next sync. If the duration
-        /// is "0s", writes are durable immediately.
+        /// Duration of a disk sync. Writes that arrive during a sync wait for the next sync. If the
+        /// duration is "0s", writes are durable immediately.
         pub sync: Latency = Latency::ZERO, KeyKind::Latency, r#"{ uniform = ["0.2ms", "1ms"] }"#;
-        /// Probability that a crash tears a write, which leaves a part of the first lost record on the disk.
-        /// After the restart, the protocol must detect the torn record.
+        /// Probability that a crash tears a write, which leaves a part of the first lost record on
+        /// the disk. After the restart, the protocol must detect the torn record.
         pub torn: Probability = 0.0;
-        /// Probability that a sync fails. The node gets an error, and must not treat the writes of the failed
-        /// sync as durable.
+        /// Probability that a sync fails. The node gets an error, and must not treat the writes of
+        /// the failed sync as durable.
         pub fail_sync: Probability = 0.0;
-        /// Probability that a crash corrupts one durable record. Random corruption never damages more disks
-        /// than the protocol tolerates.
+        /// Probability that a crash corrupts one durable record. Random corruption never damages
+        /// more disks than the protocol tolerates.
         pub bit_rot: Probability = 0.0;
     }
 

@@ -59,7 +59,11 @@ fn crash_keeps_synced_writes_and_a_prefix_of_the_rest() {
         (1..4).for_each(|i| disk.write(NOW, LOG, Append(i), Ticket(i)));
         let loss = disk.simulate_crash(&DiskConfig::default(), &mut stream);
         let left = read_records(&mut disk);
-        assert_eq!(left, (0..left.len() as u64).map(Ok).collect::<Vec<_>>(), "a prefix, in order");
+        assert_eq!(
+            left,
+            (0..left.len() as u64).map(Ok).collect::<Vec<_>>(),
+            "a prefix, in order"
+        );
         assert!(!left.is_empty(), "synced writes survive a crash");
         assert_eq!(loss.survived + 1, left.len() as u64);
         kept_all |= loss.lost == 0;
@@ -71,7 +75,10 @@ fn crash_keeps_synced_writes_and_a_prefix_of_the_rest() {
 #[test]
 fn torn_record_is_last_and_returned_once() {
     let mut stream = RandomStream::new(Seed(5), RandomStreamId::Network);
-    let config = DiskConfig { torn: Probability::ALWAYS, ..DiskConfig::default() };
+    let config = DiskConfig {
+        torn: Probability::ALWAYS,
+        ..DiskConfig::default()
+    };
     let mut torn = 0;
     for _ in 0..50 {
         let mut disk = Disk::new();
@@ -90,7 +97,10 @@ fn torn_record_is_last_and_returned_once() {
 fn prefix_length_is_uniform_and_tearing_has_its_probability() {
     const CRASHES: u64 = 200_000;
     let mut stream = RandomStream::new(Seed(7), RandomStreamId::Network);
-    let config = DiskConfig { torn: Probability::new(0.3).unwrap(), ..DiskConfig::default() };
+    let config = DiskConfig {
+        torn: Probability::new(0.3).unwrap(),
+        ..DiskConfig::default()
+    };
     let (mut kept, mut torn) = ([0; 4], 0);
     for _ in 0..CRASHES {
         let mut disk = Disk::new();
@@ -103,8 +113,15 @@ fn prefix_length_is_uniform_and_tearing_has_its_probability() {
     let is_rate = |hits: u64, tries: u64, p: f64| {
         (hits as f64 - tries as f64 * p).abs() < 3.0 * (tries as f64 * p * (1.0 - p)).sqrt()
     };
-    assert!(kept.iter().all(|times| is_rate(*times, CRASHES, 0.25)), "{kept:?}");
-    assert!(is_rate(torn, CRASHES - kept[3], 0.3), "{torn} of {}", CRASHES - kept[3]);
+    assert!(
+        kept.iter().all(|times| is_rate(*times, CRASHES, 0.25)),
+        "{kept:?}"
+    );
+    assert!(
+        is_rate(torn, CRASHES - kept[3], 0.3),
+        "{torn} of {}",
+        CRASHES - kept[3]
+    );
 }
 
 #[test]
@@ -138,7 +155,13 @@ fn run_disk_sync(
     disk.start_journal_syncs(now, &Latency::ZERO, stream, |_, _| ());
     let fails: Option<&mut dyn Draw> = if fails { Some(stream) } else { None };
     let end = disk.finish_sync(now, LOG, fails, &mut results);
-    (results.into_iter().map(|(ticket, result)| (ticket.0, result)).collect(), end)
+    (
+        results
+            .into_iter()
+            .map(|(ticket, result)| (ticket.0, result))
+            .collect(),
+        end,
+    )
 }
 
 #[test]
@@ -151,20 +174,38 @@ fn later_syncs_do_not_restore_writes_of_a_failed_sync() {
         disk.write(NOW, LOG, Append(1), Ticket(0));
         disk.write(NOW, LOG, Append(2), Ticket(1));
         let (results, end) = run_disk_sync(&mut disk, NOW, true, &mut stream);
-        assert_eq!((results, end), (vec![(0, FAILED), (1, FAILED)], SyncResult::Failed { writes: 2 }));
+        assert_eq!(
+            (results, end),
+            (
+                vec![(0, FAILED), (1, FAILED)],
+                SyncResult::Failed { writes: 2 }
+            )
+        );
         // The process has not yet received the error of the failed sync.
         disk.write(NOW, LOG, Append(3), Ticket(2));
-        assert_eq!(run_disk_sync(&mut disk, NOW, false, &mut stream).0, [(2, FAILED)]);
+        assert_eq!(
+            run_disk_sync(&mut disk, NOW, false, &mut stream).0,
+            [(2, FAILED)]
+        );
         disk.faults.broken = None;
         disk.write(NOW, LOG, Append(4), Ticket(3));
-        assert_eq!(run_disk_sync(&mut disk, NOW, false, &mut stream).0, [(3, Ok(()))]);
+        assert_eq!(
+            run_disk_sync(&mut disk, NOW, false, &mut stream).0,
+            [(3, Ok(()))]
+        );
         let left = read_records(&mut disk);
         let prefix = left.len() - 1;
-        assert_eq!(left, (1..=prefix as u64).chain([4]).map(Ok).collect::<Vec<_>>());
+        assert_eq!(
+            left,
+            (1..=prefix as u64).chain([4]).map(Ok).collect::<Vec<_>>()
+        );
         kept[prefix] += 1;
     }
     // Each of the three prefix lengths should occur about 100 times (standard deviation 8.2).
-    assert!(kept.iter().all(|count| (76..=124).contains(count)), "{kept:?}");
+    assert!(
+        kept.iter().all(|count| (76..=124).contains(count)),
+        "{kept:?}"
+    );
 }
 
 #[test]
@@ -176,7 +217,10 @@ fn failed_sync_also_fails_waiting_writes() {
     disk.write(NOW, LOG, Append(2), Ticket(1));
     let (results, end) = run_disk_sync(&mut disk, NOW, true, &mut stream);
     assert_eq!((results.len(), end), (2, SyncResult::Failed { writes: 2 }));
-    assert!(!read_records(&mut disk).contains(&Ok(2)), "the failed sync did not cover this write");
+    assert!(
+        !read_records(&mut disk).contains(&Ok(2)),
+        "the failed sync did not cover this write"
+    );
 }
 
 #[test]
@@ -184,14 +228,19 @@ fn fault_makes_the_configured_number_of_syncs_fail() {
     let mut disk = Disk::<u64>::new();
     disk.faults.add_disk_fault(DiskFault::FailsSyncs(2), NOW);
     disk.faults.add_disk_fault(DiskFault::FailsSyncs(2), NOW);
-    let fails: Vec<bool> = (0..4).map(|_| disk.faults.consume_injected_sync_failure()).collect();
+    let fails: Vec<bool> = (0..4)
+        .map(|_| disk.faults.consume_injected_sync_failure())
+        .collect();
     assert_eq!(fails, [true, true, false, false]);
 }
 
 #[test]
 fn crash_loses_writes_that_a_disk_falsely_reported_as_durable() {
     let mut stream = create_random_stream(3);
-    let config = DiskConfig { torn: Probability::ALWAYS, ..DiskConfig::default() };
+    let config = DiskConfig {
+        torn: Probability::ALWAYS,
+        ..DiskConfig::default()
+    };
     for _ in 0..50 {
         let mut disk = Disk::new();
         disk.write(NOW, LOG, Append(1), Ticket(0));
@@ -203,7 +252,15 @@ fn crash_loses_writes_that_a_disk_falsely_reported_as_durable() {
         assert!(!disk.has_all_synced_writes(MUCH_LATER));
         disk.write(NOW, LOG, Append(4), Ticket(3));
         let loss = disk.simulate_crash(&config, &mut stream);
-        assert_eq!(loss, LostWriteCounts { lost: 1, survived: 0, torn: 0, forgotten: 2 });
+        assert_eq!(
+            loss,
+            LostWriteCounts {
+                lost: 1,
+                survived: 0,
+                torn: 0,
+                forgotten: 2
+            }
+        );
         assert_eq!(read_records(&mut disk), [Ok(1)]);
     }
 }
@@ -222,7 +279,11 @@ fn sync_after_a_lying_disk_fault_saves_all_records() {
         "each write is reported once"
     );
     assert!(disk.has_all_synced_writes(LATER));
-    assert_eq!(disk.simulate_crash(&DiskConfig::default(), &mut stream).forgotten, 0);
+    assert_eq!(
+        disk.simulate_crash(&DiskConfig::default(), &mut stream)
+            .forgotten,
+        0
+    );
     assert_eq!(read_records(&mut disk), [Ok(1), Ok(2)]);
 }
 
@@ -242,7 +303,10 @@ fn full_disk_rejects_writes_in_order_and_keeps_old_records() {
     assert_eq!(end, SyncResult::Done { refused: 3 });
     disk.faults.broken = None;
     disk.write(LATER, LOG, Append(4), Ticket(4));
-    assert_eq!(run_disk_sync(&mut disk, LATER, false, &mut stream).0, [(4, Ok(()))]);
+    assert_eq!(
+        run_disk_sync(&mut disk, LATER, false, &mut stream).0,
+        [(4, Ok(()))]
+    );
     assert_eq!(read_records(&mut disk), [Ok(1), Ok(4)]);
 }
 
@@ -252,10 +316,17 @@ fn sync_does_not_end_while_the_disk_is_stalled() {
     let mut disk = Disk::new();
     disk.faults.add_disk_fault(DiskFault::Stalled, LATER);
     disk.write(NOW, LOG, Append(1), Ticket(0));
-    assert_eq!(run_disk_sync(&mut disk, NOW, false, &mut stream), (vec![], SyncResult::Stalled(LATER)));
+    assert_eq!(
+        run_disk_sync(&mut disk, NOW, false, &mut stream),
+        (vec![], SyncResult::Stalled(LATER))
+    );
     disk.write(NOW, LOG, Append(2), Ticket(1));
     let (results, _) = run_disk_sync(&mut disk, LATER, false, &mut stream);
-    assert_eq!(results, [(0, Ok(()))], "a write during a sync waits for the next sync");
+    assert_eq!(
+        results,
+        [(0, Ok(()))],
+        "a write during a sync waits for the next sync"
+    );
 }
 
 #[test]
@@ -264,17 +335,25 @@ fn slow_disk_delays_syncs_while_the_fault_lasts() {
     let by = SimDuration::from_ns(7);
     let mut takes = |now, active: &[DiskFault]| {
         let mut disk = Disk::new();
-        active.iter().for_each(|fault| disk.faults.add_disk_fault(*fault, LATER));
+        active
+            .iter()
+            .for_each(|fault| disk.faults.add_disk_fault(*fault, LATER));
         disk.write(NOW, LOG, Append(1), Ticket(0));
         let mut takes = SimDuration::ZERO;
         let sync = Latency::Constant(SimDuration::from_ns(100));
         let slowed = disk.start_journal_syncs(now, &sync, &mut stream, |_, it| takes = it);
         (takes.as_ns(), slowed)
     };
-    let ten = DiskFault::Slow { factor: 10, by: SimDuration::ZERO };
+    let ten = DiskFault::Slow {
+        factor: 10,
+        by: SimDuration::ZERO,
+    };
     assert_eq!(takes(NOW, &[]), (100, 0));
     assert_eq!(takes(NOW, &[ten]), (1_000, 1));
-    assert_eq!(takes(NOW, &[ten, DiskFault::Slow { factor: 1, by }]), (1_007, 1));
+    assert_eq!(
+        takes(NOW, &[ten, DiskFault::Slow { factor: 1, by }]),
+        (1_007, 1)
+    );
     assert_eq!(takes(LATER, &[ten]), (100, 0), "the fault has ended");
 }
 
@@ -282,7 +361,10 @@ fn slow_disk_delays_syncs_while_the_fault_lasts() {
 fn corruption_hits_each_durable_record_equally() {
     let mut stream = create_random_stream(11);
     let mut fresh = Disk::new();
-    assert!(!fresh.corrupt_record(&mut stream), "an empty disk has no record to corrupt");
+    assert!(
+        !fresh.corrupt_record(&mut stream),
+        "an empty disk has no record to corrupt"
+    );
     (0..10).for_each(|i| fresh.write(NOW, LOG, Append(i), Ticket(i)));
     sync_disk(&mut fresh);
     let mut hits = [0u64; 10];
@@ -290,12 +372,18 @@ fn corruption_hits_each_durable_record_equally() {
         let mut disk = fresh.clone();
         assert!(disk.corrupt_record(&mut stream) && !disk.has_all_synced_writes(NOW));
         let found = read_records(&mut disk);
-        let place = found.iter().position(|record| *record == Err(Damaged::Corrupt)).unwrap();
+        let place = found
+            .iter()
+            .position(|record| *record == Err(Damaged::Corrupt))
+            .unwrap();
         assert!(found.iter().filter(|record| record.is_err()).count() == 1);
         hits[place] += 1;
     }
     // The test should corrupt each of the ten records about 10,000 times (standard deviation 94.9).
-    assert!(hits.iter().all(|hits| hits.abs_diff(10_000) < 285), "{hits:?}");
+    assert!(
+        hits.iter().all(|hits| hits.abs_diff(10_000) < 285),
+        "{hits:?}"
+    );
 }
 
 #[test]
@@ -307,7 +395,10 @@ fn replacement_disk_is_empty_until_a_record_is_durable() {
     disk.replace_with_empty_disk();
     assert!(disk.is_empty_replacement_disk() && disk.recover_records().is_empty());
     disk.write(NOW, LOG, Append(2), Ticket(1));
-    assert!(disk.is_empty_replacement_disk(), "the only record is not durable");
+    assert!(
+        disk.is_empty_replacement_disk(),
+        "the only record is not durable"
+    );
     sync_disk(&mut disk);
     assert!(!disk.is_empty_replacement_disk());
 }
@@ -317,10 +408,16 @@ fn replacement_disk_with_only_a_torn_record_is_empty() {
     let mut disk: Disk<u64> = Disk::new();
     disk.replace_with_empty_disk();
     disk.write(NOW, LOG, Append(1), Ticket(0));
-    let torn = DiskConfig { torn: Probability::ALWAYS, ..DiskConfig::default() };
+    let torn = DiskConfig {
+        torn: Probability::ALWAYS,
+        ..DiskConfig::default()
+    };
     let loss = (0..100).map(|seed| {
         let mut disk = disk.clone();
-        (disk.simulate_crash(&torn, &mut create_random_stream(seed)), disk)
+        (
+            disk.simulate_crash(&torn, &mut create_random_stream(seed)),
+            disk,
+        )
     });
     let (_, disk) = loss.into_iter().find(|(loss, _)| loss.torn == 1).unwrap();
     assert!(disk.is_empty_replacement_disk());

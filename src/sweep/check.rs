@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::{Interrupt, Stopwatch, in_order};
 use crate::check::{
-    Budget, CheckInput, ConsistencyReport, Level, LevelResult, PerObjectCheck, PerObjectResult, Progress,
-    Report, SequentialConsistencyCheck, Specification, Verbosity, Verdict, WeakLevelChecker,
+    Budget, CheckInput, ConsistencyReport, Level, LevelResult, PerObjectCheck, PerObjectResult,
+    Progress, Report, SequentialConsistencyCheck, Specification, Verbosity, Verdict,
+    WeakLevelChecker,
 };
 
 const MAX_PORTION: u64 = 20_000;
@@ -28,18 +29,25 @@ pub struct CheckLimits {
 
 impl Default for CheckLimits {
     fn default() -> Self {
-        CheckLimits { start: Stopwatch::start(), seconds: None, bytes: 2 << 30 }
+        CheckLimits {
+            start: Stopwatch::start(),
+            seconds: None,
+            bytes: 2 << 30,
+        }
     }
 }
 
 impl CheckLimits {
     pub fn is_check_cancelled(&self, interrupt: &Interrupt) -> bool {
-        interrupt.is_interrupted() || self.seconds.is_some_and(|max| self.start.elapsed_seconds() >= max)
+        interrupt.is_interrupted()
+            || self
+                .seconds
+                .is_some_and(|max| self.start.elapsed_seconds() >= max)
     }
 }
 
-/// Checks linearizability. A time limit or an interrupt can end the check early. With [`Verbosity::Verdict`],
-/// the check stops at the first violation.
+/// Checks linearizability. A time limit or an interrupt can end the check early. With
+/// [`Verbosity::Verdict`], the check stops at the first violation.
 pub fn check_history(
     case: &CheckInput,
     question: Verbosity,
@@ -47,7 +55,13 @@ pub fn check_history(
     limits: &CheckLimits,
     interrupt: &Interrupt,
 ) -> io::Result<Report> {
-    let check = HistoryCheck { case, question, limits, interrupt, horizon: AtomicUsize::new(usize::MAX) };
+    let check = HistoryCheck {
+        case,
+        question,
+        limits,
+        interrupt,
+        horizon: AtomicUsize::new(usize::MAX),
+    };
     let mut results: Vec<Option<PerObjectResult>> = vec![None; case.partitions.len()];
     let mut hard_partitions = match question {
         Verbosity::Verdict => case.sort_history_partitions_by_size(),
@@ -61,15 +75,22 @@ pub fn check_history(
     }
     let work = |index: u64| check.check_one_key(hard_partitions[index as usize]);
     let mut undecided = 0;
-    in_order(hard_partitions.len() as u64, threads, work, |index, (result, is_decided)| {
-        undecided += usize::from(!is_decided);
-        results[hard_partitions[index as usize]] = Some(result);
-        Ok::<_, io::Error>(())
-    })?;
+    in_order(
+        hard_partitions.len() as u64,
+        threads,
+        work,
+        |index, (result, is_decided)| {
+            undecided += usize::from(!is_decided);
+            results[hard_partitions[index as usize]] = Some(result);
+            Ok::<_, io::Error>(())
+        },
+    )?;
     let mut report = case.merge_object_results(results.into_iter().flatten().collect());
     if let (Some(seconds), 1..) = (limits.seconds, undecided) {
         let note = report.note.map_or(String::new(), |note| note + "; ");
-        report.note = Some(format!("{note}keys not decided within {seconds} s: {undecided}"));
+        report.note = Some(format!(
+            "{note}keys not decided within {seconds} s: {undecided}"
+        ));
     }
     Ok(report)
 }
@@ -79,8 +100,9 @@ struct HistoryCheck<'c> {
     question: Verbosity,
     limits: &'c CheckLimits,
     interrupt: &'c Interrupt,
-    /// Index of the earliest known violation in the history. Events after the violation are not checked.
-    /// If `horizon` is 0, the checks of all keys stop, because the verdict is already known.
+    /// Index of the earliest known violation in the history. Events after the violation are not
+    /// checked. If `horizon` is 0, the checks of all keys stop, because the verdict is already
+    /// known.
     horizon: AtomicUsize,
 }
 
@@ -89,15 +111,21 @@ impl HistoryCheck<'_> {
         if self.limits.is_check_cancelled(self.interrupt) {
             return None;
         }
-        let Some(mut check) = self.start_check(partition) else { return Some(PerObjectResult::SKIPPED) };
+        let Some(mut check) = self.start_check(partition) else {
+            return Some(PerObjectResult::SKIPPED);
+        };
         let progress = check.check_object(&mut Budget::new(EASY_STEPS, self.limits.bytes));
-        let Progress::Done(result) = progress else { return None };
+        let Progress::Done(result) = progress else {
+            return None;
+        };
         Some(self.store_earliest_violation(result))
     }
 
     /// The returned flag is false if the time limit prevented a verdict.
     fn check_one_key(&self, partition: usize) -> (PerObjectResult, bool) {
-        let Some(mut check) = self.start_check(partition) else { return (PerObjectResult::SKIPPED, true) };
+        let Some(mut check) = self.start_check(partition) else {
+            return (PerObjectResult::SKIPPED, true);
+        };
         let result = self.run_check_until_time_limit(&mut check);
         if self.limits.is_check_cancelled(self.interrupt) {
             // Freeing gigabytes of memory takes seconds, so a cancelled check leaks its memory.
@@ -113,7 +141,10 @@ impl HistoryCheck<'_> {
         (horizon > 0).then(|| check.with_event_limit((horizon < usize::MAX).then_some(horizon)))
     }
 
-    fn run_check_until_time_limit(&self, check: &mut PerObjectCheck<'_>) -> (PerObjectResult, bool) {
+    fn run_check_until_time_limit(
+        &self,
+        check: &mut PerObjectCheck<'_>,
+    ) -> (PerObjectResult, bool) {
         // If a history has many keys, the time limit may expire before the last check starts.
         if self.limits.is_check_cancelled(self.interrupt) {
             return (PerObjectResult::UNDECIDED, false);
@@ -125,7 +156,11 @@ impl HistoryCheck<'_> {
             let stopwatch = Stopwatch::start();
             let progress = check.check_object(&mut budget);
             let is_fast = stopwatch.elapsed_seconds() < PORTION_SECONDS;
-            portion = if is_fast { (2 * portion).min(MAX_PORTION) } else { MIN_PORTION };
+            portion = if is_fast {
+                (2 * portion).min(MAX_PORTION)
+            } else {
+                MIN_PORTION
+            };
             match progress {
                 Progress::Done(result) => return (self.store_earliest_violation(result), true),
                 Progress::Exhausted if self.horizon.load(Ordering::Relaxed) == 0 => {
@@ -174,20 +209,43 @@ pub fn check_consistency(
     interrupt: &Interrupt,
 ) -> io::Result<ConsistencyAnalysis> {
     let is_empty = case.counts.total() == 0;
-    let note = if is_empty { "the history has no operations" } else { "not checked" };
+    let note = if is_empty {
+        "the history has no operations"
+    } else {
+        "not checked"
+    };
     let ladder = ConsistencyReport::new_with_unknown_verdicts(note);
-    let analysis = ConsistencyAnalysis { ladder, report: None };
+    let analysis = ConsistencyAnalysis {
+        ladder,
+        report: None,
+    };
     if is_empty {
         return Ok(analysis);
     }
     let weaker = OnceCell::new();
-    let mut check = LevelChecks { case, specification, weaker, threads, limits, interrupt, analysis };
-    let is_asked =
-        |level| [RequestedConsistency::Strongest, RequestedConsistency::Level(level)].contains(&question);
+    let mut check = LevelChecks {
+        case,
+        specification,
+        weaker,
+        threads,
+        limits,
+        interrupt,
+        analysis,
+    };
+    let is_asked = |level| {
+        [
+            RequestedConsistency::Strongest,
+            RequestedConsistency::Level(level),
+        ]
+        .contains(&question)
+    };
     if is_asked(Level::Linearizable) {
         check.check_linearizability(Verbosity::Explanation)?;
     }
-    for level in Level::ALL.into_iter().filter(|level| *level > Level::Sequential) {
+    for level in Level::ALL
+        .into_iter()
+        .filter(|level| *level > Level::Sequential)
+    {
         // The four session guarantees together imply [`Level::Session`].
         let is_implied = level == Level::Session && question == RequestedConsistency::Strongest;
         if is_asked(level) && !is_implied && !limits.is_check_cancelled(interrupt) {
@@ -212,7 +270,8 @@ struct LevelChecks<'c> {
 
 impl<'c> LevelChecks<'c> {
     fn weak_level_checker(&self) -> &WeakLevelChecker<'c> {
-        self.weaker.get_or_init(|| WeakLevelChecker::new(self.case, self.specification))
+        self.weaker
+            .get_or_init(|| WeakLevelChecker::new(self.case, self.specification))
     }
 
     fn is_consistency_level_undecided(&self, level: Level) -> bool {
@@ -220,8 +279,16 @@ impl<'c> LevelChecks<'c> {
     }
 
     fn check_linearizability(&mut self, question: Verbosity) -> io::Result<()> {
-        let report = check_history(self.case, question, self.threads, self.limits, self.interrupt)?;
-        self.analysis.ladder.add_level_result(LevelResult::from_linearizability_report(&report));
+        let report = check_history(
+            self.case,
+            question,
+            self.threads,
+            self.limits,
+            self.interrupt,
+        )?;
+        self.analysis
+            .ladder
+            .add_level_result(LevelResult::from_linearizability_report(&report));
         self.analysis.report = Some(report);
         Ok(())
     }
@@ -229,7 +296,9 @@ impl<'c> LevelChecks<'c> {
     fn check_weak_consistency_level(&mut self, level: Level) {
         if self.is_consistency_level_undecided(level) {
             let may_continue = || !self.limits.is_check_cancelled(self.interrupt);
-            let result = self.weak_level_checker().check_level_with_time_limit(level, &may_continue);
+            let result = self
+                .weak_level_checker()
+                .check_level_with_time_limit(level, &may_continue);
             self.analysis.ladder.add_level_result(result);
         }
     }
@@ -250,7 +319,9 @@ impl<'c> LevelChecks<'c> {
             self.check_linearizability(Verbosity::Verdict)?;
         }
         if self.is_consistency_level_undecided(LEVEL) {
-            self.analysis.ladder.add_level_result(self.search_sequential_order());
+            self.analysis
+                .ladder
+                .add_level_result(self.search_sequential_order());
         }
         Ok(())
     }
@@ -264,7 +335,11 @@ impl<'c> LevelChecks<'c> {
             }
             if self.limits.is_check_cancelled(self.interrupt) {
                 let mut result = search.stop_search_early(&mut budget);
-                if let Some(seconds) = self.limits.seconds.filter(|_| result.verdict == Verdict::Unknown) {
+                if let Some(seconds) = self
+                    .limits
+                    .seconds
+                    .filter(|_| result.verdict == Verdict::Unknown)
+                {
                     result.note = Some(format!("not decided within {seconds} s"));
                 }
                 return result;
@@ -285,25 +360,38 @@ mod tests {
         let mut text = String::new();
         for key in 0..40 {
             let read = if key == 30 { 7 } else { key };
-            for (kind, f, value) in
-                [("invoke", "write", key), ("ok", "write", key), ("invoke", "read", 0), ("ok", "read", read)]
-            {
+            for (kind, f, value) in [
+                ("invoke", "write", key),
+                ("ok", "write", key),
+                ("invoke", "read", 0),
+                ("ok", "read", read),
+            ] {
                 text += &format!(
                     "{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{f}\",\"key\":{key},\"value\":{value}}}\n"
                 );
             }
         }
-        let case = CheckInput::new(&read_jsonl(text.as_bytes()).unwrap(), &Register::default()).unwrap();
+        let case =
+            CheckInput::new(&read_jsonl(text.as_bytes()).unwrap(), &Register::default()).unwrap();
         let check = |question, threads, seconds| {
-            let limits = CheckLimits { seconds, ..CheckLimits::default() };
+            let limits = CheckLimits {
+                seconds,
+                ..CheckLimits::default()
+            };
             check_history(&case, question, threads, &limits, &Interrupt::default()).unwrap()
         };
         let reports = [1, 4].map(|threads| check(Verbosity::Explanation, threads, None));
         assert_eq!(reports[0], reports[1]);
         assert_eq!(reports[0].verdict, Verdict::Invalid);
-        assert_eq!(reports[0].first_impossible.as_ref().unwrap().key, Some(30.into()));
+        assert_eq!(
+            reports[0].first_impossible.as_ref().unwrap().key,
+            Some(30.into())
+        );
         let verdict = check(Verbosity::Verdict, 4, None);
-        assert_eq!((verdict.verdict, verdict.first_impossible), (Verdict::Invalid, None));
+        assert_eq!(
+            (verdict.verdict, verdict.first_impossible),
+            (Verdict::Invalid, None)
+        );
         for question in [Verbosity::Explanation, Verbosity::Verdict] {
             let late = check(question, 2, Some(0.0));
             assert_eq!(late.verdict, Verdict::Unknown);
@@ -316,22 +404,35 @@ mod tests {
     fn unfinished_history_check_reports_progress() {
         let add = |process: u32| {
             let value = 1_u64 << process;
-            format!("{{\"process\":{process},\"type\":\"invoke\",\"f\":\"add\",\"value\":{value}}}\n")
+            format!(
+                "{{\"process\":{process},\"type\":\"invoke\",\"f\":\"add\",\"value\":{value}}}\n"
+            )
         };
         // All added values are even, so the last read cannot return 1.
         let mut text: String = (1..41).map(add).collect();
         for (kind, sum) in [("invoke", 0), ("ok", 0), ("invoke", 0), ("ok", 1)] {
-            text += &format!("{{\"process\":50,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{sum}}}\n");
+            text +=
+                &format!("{{\"process\":50,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{sum}}}\n");
         }
         let history = read_jsonl(text.as_bytes()).unwrap();
         let case = CheckInput::new(&history, &Counter::default()).unwrap();
-        let limits = CheckLimits { seconds: Some(0.1), ..CheckLimits::default() };
-        let report = check_history(&case, Verbosity::Explanation, 1, &limits, &Interrupt::default()).unwrap();
+        let limits = CheckLimits {
+            seconds: Some(0.1),
+            ..CheckLimits::default()
+        };
+        let report = check_history(
+            &case,
+            Verbosity::Explanation,
+            1,
+            &limits,
+            &Interrupt::default(),
+        )
+        .unwrap();
         assert_eq!(report.verdict, Verdict::Unknown);
         assert_eq!(
             report.note.unwrap(),
-            "the search was not finished; of 2 that returned, at least the first 1 have a legal order; \
-             keys not decided within 0.1 s: 1"
+            "the search was not finished; of 2 that returned, at least the first 1 have a legal \
+             order; keys not decided within 0.1 s: 1"
         );
     }
 }

@@ -20,13 +20,27 @@ impl FaultCoverage {
 
     /// A scenario can schedule faults, set their probabilities, or use swarm testing.
     pub fn list_injected_faults(scenario: &Scenario) -> Vec<FaultCoverage> {
-        let is_scheduled = |kind: &&FaultKind| scenario.faults.iter().any(|f| f.action.kind() == kind.name);
-        let scheduled = list_schedulable_fault_kinds().filter(is_scheduled).map(|k| (k.name, k.counter));
+        let is_scheduled =
+            |kind: &&FaultKind| scenario.faults.iter().any(|f| f.action.kind() == kind.name);
+        let scheduled = list_schedulable_fault_kinds()
+            .filter(is_scheduled)
+            .map(|k| (k.name, k.counter));
         let kinds = list_random_fault_kinds();
         let by_chance = |kind: &&FaultKind| (kind.name, kind.probability.map(|key| key.counter));
-        let random = kinds.iter().filter(|kind| has_nonzero_fault_probability(kind, scenario)).map(by_chance);
-        let is_drawn = |kind: &&&FaultKind| scenario.swarm.iter().any(|s| s.may_select_fault_kind(kind.name));
-        let drawn = kinds.iter().filter(is_drawn).flat_map(|k| [by_chance(k), (k.name, k.counter)]);
+        let random = kinds
+            .iter()
+            .filter(|kind| has_nonzero_fault_probability(kind, scenario))
+            .map(by_chance);
+        let is_drawn = |kind: &&&FaultKind| {
+            scenario
+                .swarm
+                .iter()
+                .any(|s| s.may_select_fault_kind(kind.name))
+        };
+        let drawn = kinds
+            .iter()
+            .filter(is_drawn)
+            .flat_map(|k| [by_chance(k), (k.name, k.counter)]);
         let mut all = Vec::new();
         for (kind, counter) in scheduled.chain(random).chain(drawn) {
             let coverage = counter.map(|counter| FaultCoverage { kind, counter });
@@ -37,10 +51,23 @@ impl FaultCoverage {
 }
 
 fn has_nonzero_fault_probability(kind: &FaultKind, scenario: &Scenario) -> bool {
-    let Some(key) = kind.probability else { return false };
-    let headers = [format!("[{}]", key.section), format!("[[{}.link]]", key.section)];
-    let mut tables = scenario.tables.iter().filter(|table| headers.contains(&table.header));
-    tables.any(|table| table.settings.probability(kind.name).is_some_and(|chance| !chance.is_zero()))
+    let Some(key) = kind.probability else {
+        return false;
+    };
+    let headers = [
+        format!("[{}]", key.section),
+        format!("[[{}.link]]", key.section),
+    ];
+    let mut tables = scenario
+        .tables
+        .iter()
+        .filter(|table| headers.contains(&table.header));
+    tables.any(|table| {
+        table
+            .settings
+            .probability(kind.name)
+            .is_some_and(|chance| !chance.is_zero())
+    })
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -52,7 +79,11 @@ pub struct EventCoverage {
 
 impl EventCoverage {
     pub fn new(sometimes: &RequiredEvent) -> Self {
-        EventCoverage { sometimes: sometimes.clone(), runs: 0, first: None }
+        EventCoverage {
+            sometimes: sometimes.clone(),
+            runs: 0,
+            first: None,
+        }
     }
 
     pub fn add(&mut self, seed: impl Into<ForkedSeed>) {
@@ -63,16 +94,26 @@ impl EventCoverage {
 
 impl fmt::Display for EventCoverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let RequiredEvent { sight, check, target } = &self.sometimes;
+        let RequiredEvent {
+            sight,
+            check,
+            target,
+        } = &self.sometimes;
         write!(f, "`{sight}`")?;
-        target.as_ref().map_or(Ok(()), |target| write!(f, " of {target}"))?;
-        check.as_ref().map_or(Ok(()), |check| write!(f, " of `{check}`"))
+        target
+            .as_ref()
+            .map_or(Ok(()), |target| write!(f, " of {target}"))?;
+        check
+            .as_ref()
+            .map_or(Ok(()), |check| write!(f, " of `{check}`"))
     }
 }
 
 /// A violation is expected if the scenario contains `sometimes = "invalid"`.
 pub fn is_expected_violation(observations: &[RequiredEventResult]) -> bool {
-    observations.iter().any(|observation| observation.seen && observation.sight == Verdict::Invalid.name())
+    observations
+        .iter()
+        .any(|observation| observation.seen && observation.sight == Verdict::Invalid.name())
 }
 
 #[cfg(test)]
@@ -92,9 +133,15 @@ mod tests {
 
     #[test]
     fn coverage_keeps_first_seed_of_each_event() {
-        let mut count =
-            EventCoverage::new(&RequiredEvent { sight: "crashes".to_owned(), check: None, target: None });
-        assert_eq!((count.to_string().as_str(), count.runs, &count.first), ("`crashes`", 0, &None));
+        let mut count = EventCoverage::new(&RequiredEvent {
+            sight: "crashes".to_owned(),
+            check: None,
+            target: None,
+        });
+        assert_eq!(
+            (count.to_string().as_str(), count.runs, &count.first),
+            ("`crashes`", 0, &None)
+        );
         count.add(Seed(2));
         count.add(Seed(3));
         assert_eq!((count.runs, count.first), (2, Some(Seed(2).into())));
@@ -108,8 +155,14 @@ mod tests {
             target: None,
             seen,
         };
-        assert!(is_expected_violation(&[result("crashes", true), result("invalid", true)]));
-        assert!(!is_expected_violation(&[result("crashes", true), result("invalid", false)]));
+        assert!(is_expected_violation(&[
+            result("crashes", true),
+            result("invalid", true)
+        ]));
+        assert!(!is_expected_violation(&[
+            result("crashes", true),
+            result("invalid", false)
+        ]));
         assert!(!is_expected_violation(&[]));
     }
 }

@@ -12,9 +12,11 @@ use crate::scenario::Scenario;
 
 #[derive(Clone, Debug)]
 pub struct RunDifference {
-    /// Event numbers begin at 1. `event` is `None` if the runs have equal events but different results.
+    /// Event numbers begin at 1. `event` is `None` if the runs have equal events but different
+    /// results.
     pub event: Option<u64>,
-    /// To trace `event`, the simulator runs the seed twice more, and these runs can be equal by chance.
+    /// To trace `event`, the simulator runs the seed twice more, and these runs can be equal by
+    /// chance.
     pub traced: [Vec<TraceLine>; 2],
 }
 
@@ -24,7 +26,8 @@ pub fn run_twice(
     seed: Seed,
     interrupt: &Interrupt,
 ) -> Result<(Outcome, Option<RunDifference>), Interrupted> {
-    run_twice_and_record_digests(&runner, scenario, seed, interrupt).map(|(run, mismatch, _)| (run, mismatch))
+    run_twice_and_record_digests(&runner, scenario, seed, interrupt)
+        .map(|(run, mismatch, _)| (run, mismatch))
 }
 
 pub(crate) fn run_twice_and_record_digests(
@@ -73,7 +76,8 @@ pub(crate) fn run_twice_and_record_digests(
                 remaining -= 1;
                 remaining > 0
             };
-            let on_line = |line: TraceLine| lines.extend(Some(line).filter(|line| line.event == event));
+            let on_line =
+                |line: TraceLine| lines.extend(Some(line).filter(|line| line.event == event));
             run(&mut TraceWatcher { on_line, on_event })?;
         }
     }
@@ -92,13 +96,20 @@ fn have_same_results(first: &Outcome, second: &Outcome) -> bool {
 impl fmt::Display for RunDifference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let without_event = "two runs have the same events, but different results";
-        let Some(event) = self.event else { return f.write_str(without_event) };
+        let Some(event) = self.event else {
+            return f.write_str(without_event);
+        };
         write!(f, "two runs differ first in event {event}")?;
-        self.traced.iter().flatten().next().map_or(Ok(()), |line| write!(f, ", at {}", line.time))
+        self.traced
+            .iter()
+            .flatten()
+            .next()
+            .map_or(Ok(()), |line| write!(f, ", at {}", line.time))
     }
 }
 
-/// After each event, calls `on_event` with the digest of the events, and a hash that also covers observations.
+/// After each event, calls `on_event` with the digest of the events, and a hash that also covers
+/// observations.
 struct ObservationHasher<E> {
     observations: Digest,
     text: String,
@@ -107,7 +118,11 @@ struct ObservationHasher<E> {
 
 impl<E: FnMut(Digest, u64) -> bool> ObservationHasher<E> {
     fn new(on_event: E) -> Self {
-        ObservationHasher { observations: Digest::new(), text: String::new(), on_event }
+        ObservationHasher {
+            observations: Digest::new(),
+            text: String::new(),
+            on_event,
+        }
     }
 }
 
@@ -154,7 +169,8 @@ impl<L: FnMut(TraceLine), E: FnMut(Digest) -> bool> Watcher for TraceWatcher<L, 
 
 const MAX_TRAIL_BYTES: usize = 1 << 25;
 
-/// Records 16 bits of the digest after each event, and finds the first difference from an earlier run.
+/// Records 16 bits of the digest after each event, and finds the first difference from an earlier
+/// run.
 #[derive(Clone, Debug, Default)]
 pub struct EventDigestRecorder {
     earlier: Vec<u8>,
@@ -166,7 +182,10 @@ pub struct EventDigestRecorder {
 
 impl EventDigestRecorder {
     pub fn new(earlier: Vec<u8>) -> Self {
-        EventDigestRecorder { earlier, ..EventDigestRecorder::default() }
+        EventDigestRecorder {
+            earlier,
+            ..EventDigestRecorder::default()
+        }
     }
 
     pub fn has_equal_events(&self) -> bool {
@@ -175,7 +194,8 @@ impl EventDigestRecorder {
 
     /// If both runs have the same events, returns the number of events plus one.
     pub fn find_first_different_event(&self) -> Option<u64> {
-        (!self.earlier.is_empty() && self.equal < MAX_TRAIL_BYTES).then_some(self.equal as u64 / 2 + 1)
+        (!self.earlier.is_empty() && self.equal < MAX_TRAIL_BYTES)
+            .then_some(self.equal as u64 / 2 + 1)
     }
 }
 
@@ -202,15 +222,24 @@ mod tests {
 
     #[test]
     fn two_runs_of_one_seed_are_equal() {
-        let (outcome, mismatch) =
-            run_twice(registry::run, &read_test_scenario(), Seed(1), &Interrupt::default()).unwrap();
+        let (outcome, mismatch) = run_twice(
+            registry::run,
+            &read_test_scenario(),
+            Seed(1),
+            &Interrupt::default(),
+        )
+        .unwrap();
         assert!(mismatch.is_none(), "{mismatch:?}");
         assert!(outcome.counters.events > 100);
     }
 
     #[test]
     fn run_twice_reports_the_first_different_event() {
-        fn run_nondeterministically(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+        fn run_nondeterministically(
+            scenario: &Scenario,
+            seed: Seed,
+            watcher: &mut dyn Watcher,
+        ) -> Outcome {
             static RUNS: AtomicU64 = AtomicU64::new(0);
             let run = RUNS.fetch_add(1, Ordering::Relaxed);
             let mut digest = Digest::new();
@@ -222,9 +251,13 @@ mod tests {
             }
             registry::run(scenario, seed, &mut ())
         }
-        let (_, mismatch) =
-            run_twice(run_nondeterministically, &read_test_scenario(), Seed(1), &Interrupt::default())
-                .unwrap();
+        let (_, mismatch) = run_twice(
+            run_nondeterministically,
+            &read_test_scenario(),
+            Seed(1),
+            &Interrupt::default(),
+        )
+        .unwrap();
         let mismatch = mismatch.unwrap();
         assert_eq!(mismatch.event, Some(3));
         assert_eq!(mismatch.to_string(), "two runs differ first in event 3");
@@ -251,7 +284,10 @@ mod tests {
         assert_eq!(find_first_difference(&earlier, &[1, 2, 9, 4, 5]), Some(3));
         assert_eq!(find_first_difference(&earlier, &[9]), Some(1));
         assert_eq!(find_first_difference(&earlier, &[1, 2, 3]), Some(4));
-        assert_eq!(find_first_difference(&earlier, &[1, 2, 3, 4, 5, 6]), Some(6));
+        assert_eq!(
+            find_first_difference(&earlier, &[1, 2, 3, 4, 5, 6]),
+            Some(6)
+        );
         assert_eq!(find_first_difference(&earlier, &[1, 2, 3, 4, 5]), Some(6));
         assert_eq!(find_first_difference(&[], &[1]), None);
     }

@@ -8,8 +8,9 @@ use crate::base::{DIGEST_SCHEME, Fork, ForkedSeed, Seed};
 const MAX_SEEDS: usize = 5;
 const MAX_SHAPE: usize = 110;
 
-/// Groups failures by the name of their kind, which [`Cause::name_failure_kind`](crate::run::Cause::name_failure_kind)
-/// returns. Two bugs may cause the same kind of failure.
+/// Groups failures by the name of their kind, which
+/// [`Cause::name_failure_kind`](crate::run::Cause::name_failure_kind) returns. Two bugs may cause
+/// the same kind of failure.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FailureKinds(Vec<(String, FailureKind)>);
 
@@ -24,11 +25,22 @@ pub struct FailureKind {
 impl FailureKinds {
     /// Adds a failure, and returns the number of failures of this kind. `reason` is only displayed.
     pub fn add_with_kind(&mut self, seed: impl Into<ForkedSeed>, kind: &str, reason: &str) -> u64 {
-        let place = self.0.iter().position(|(name, _)| name == kind).unwrap_or_else(|| {
-            let shape = reason.chars().take(MAX_SHAPE).collect();
-            self.0.push((kind.to_owned(), FailureKind { shape, count: 0, seeds: Vec::new() }));
-            self.0.len() - 1
-        });
+        let place = self
+            .0
+            .iter()
+            .position(|(name, _)| name == kind)
+            .unwrap_or_else(|| {
+                let shape = reason.chars().take(MAX_SHAPE).collect();
+                self.0.push((
+                    kind.to_owned(),
+                    FailureKind {
+                        shape,
+                        count: 0,
+                        seeds: Vec::new(),
+                    },
+                ));
+                self.0.len() - 1
+            });
 
         let (_, group) = &mut self.0[place];
         group.count += 1;
@@ -38,10 +50,14 @@ impl FailureKinds {
         group.count
     }
 
-    /// Adds a failure of which the caller knows only a text. Texts that differ only in their digits are one kind.
-    /// For the failures of runs, use [`Self::add_with_kind`].
+    /// Adds a failure of which the caller knows only a text. Texts that differ only in their digits
+    /// are one kind. For the failures of runs, use [`Self::add_with_kind`].
     pub fn add(&mut self, seed: impl Into<ForkedSeed>, reason: &str) -> u64 {
-        self.add_with_kind(seed, &reason.replace(|c: char| c.is_ascii_digit(), ""), reason)
+        self.add_with_kind(
+            seed,
+            &reason.replace(|c: char| c.is_ascii_digit(), ""),
+            reason,
+        )
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &FailureKind> {
@@ -63,7 +79,8 @@ const UNKNOWN_FIELD: &str = "-";
 
 /// Sweeps run the seeds of a regressions file first, to find failures that reappear.
 ///
-/// Each line has the fields of a [`RegressionSeed`]. Only the seed is required, and other fields may be `-`.
+/// Each line has the fields of a [`RegressionSeed`]. Only the seed is required, and other fields
+/// may be `-`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RegressionsFile {
     head: String,
@@ -85,7 +102,13 @@ pub struct RegressionSeed {
 
 impl RegressionSeed {
     pub fn new(seed: impl Into<ForkedSeed>, check: &str, digest: &str, settings: &str) -> Self {
-        let word = |text: &str| if text.is_empty() { UNKNOWN_FIELD.to_owned() } else { text.to_owned() };
+        let word = |text: &str| {
+            if text.is_empty() {
+                UNKNOWN_FIELD.to_owned()
+            } else {
+                text.to_owned()
+            }
+        };
         let version = format!("{}/{DIGEST_SCHEME}", env!("CARGO_PKG_VERSION"));
         let ForkedSeed { seed, forks } = seed.into();
         RegressionSeed {
@@ -109,15 +132,31 @@ impl RegressionSeed {
     fn parse(text: &str) -> Result<Self, String> {
         let mut words = split_line_into_fields(text).peekable();
         let first = words.next().unwrap_or_default();
-        // A line such as `900,000` or `1;2` is rejected, because only its first number would be read.
-        let is_next_number = words.peek().is_some_and(|next| next.parse::<Seed>().is_ok());
-        let seed = if is_next_number && text.contains(SEPARATORS) { text.trim() } else { first };
+        // A line such as `900,000` or `1;2` is rejected, because only its first number would be
+        // read.
+        let is_next_number = words
+            .peek()
+            .is_some_and(|next| next.parse::<Seed>().is_ok());
+        let seed = if is_next_number && text.contains(SEPARATORS) {
+            text.trim()
+        } else {
+            first
+        };
         let ForkedSeed { seed, forks } = seed.parse()?;
         let mut word = || words.next().unwrap_or(UNKNOWN_FIELD).to_owned();
         let (check, digest, settings, version) = (word(), word(), word(), word());
         match words.next() {
-            Some(word) => Err(format!("`{word}` is an unexpected field; a comment begins with `#`")),
-            None => Ok(RegressionSeed { seed, forks, check, digest, settings, version }),
+            Some(word) => Err(format!(
+                "`{word}` is an unexpected field; a comment begins with `#`"
+            )),
+            None => Ok(RegressionSeed {
+                seed,
+                forks,
+                check,
+                digest,
+                settings,
+                version,
+            }),
         }
     }
 }
@@ -126,45 +165,71 @@ impl RegressionSeed {
 const SEPARATORS: [char; 4] = [',', ';', '|', '"'];
 
 fn split_line_into_fields(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| c.is_whitespace() || SEPARATORS.contains(&c)).filter(|field| !field.is_empty())
+    text.split(|c: char| c.is_whitespace() || SEPARATORS.contains(&c))
+        .filter(|field| !field.is_empty())
 }
 
 impl fmt::Display for RegressionSeed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (seed, RegressionSeed { check, digest, settings, version, .. }) = (self.forked_seed(), self);
+        let (
+            seed,
+            RegressionSeed {
+                check,
+                digest,
+                settings,
+                version,
+                ..
+            },
+        ) = (self.forked_seed(), self);
         write!(f, "{seed}  {check}  {digest}  {settings}  {version}")
     }
 }
 
 impl Default for RegressionsFile {
     fn default() -> Self {
-        RegressionsFile { head: FILE_HEADER.to_owned(), lines: BTreeMap::new(), tail: String::new() }
+        RegressionsFile {
+            head: FILE_HEADER.to_owned(),
+            lines: BTreeMap::new(),
+            tail: String::new(),
+        }
     }
 }
 
 impl RegressionsFile {
     pub fn parse(name: &str, text: &str) -> Result<Self, String> {
-        let mut regressions = RegressionsFile { head: String::new(), ..RegressionsFile::default() };
+        let mut regressions = RegressionsFile {
+            head: String::new(),
+            ..RegressionsFile::default()
+        };
         for (i, text) in text.lines().enumerate() {
             let content = text.split('#').next().unwrap_or_default();
             // A spreadsheet may begin with a line of column names.
-            if split_line_into_fields(content).next().is_none_or(|first| first.eq_ignore_ascii_case("seed")) {
+            if split_line_into_fields(content)
+                .next()
+                .is_none_or(|first| first.eq_ignore_ascii_case("seed"))
+            {
                 regressions.tail += &format!("{text}\n");
                 continue;
             }
-            let found = RegressionSeed::parse(content).map_err(|why| format!("{name}:{}:1: {why}", i + 1))?;
+            let found = RegressionSeed::parse(content)
+                .map_err(|why| format!("{name}:{}:1: {why}", i + 1))?;
             let mut comments = std::mem::take(&mut regressions.tail);
             if regressions.lines.is_empty() {
                 regressions.head = std::mem::take(&mut comments);
             }
-            regressions.lines.entry(found.forked_seed()).or_insert((found, comments + text));
+            regressions
+                .lines
+                .entry(found.forked_seed())
+                .or_insert((found, comments + text));
         }
         Ok(regressions)
     }
 
     pub fn add(&mut self, regression: RegressionSeed, reason: &str) -> bool {
         let (known, text) = (self.lines.len(), format!("{regression}  # {reason}"));
-        self.lines.entry(regression.forked_seed()).or_insert((regression, text));
+        self.lines
+            .entry(regression.forked_seed())
+            .or_insert((regression, text));
         self.lines.len() > known
     }
 
@@ -176,7 +241,9 @@ impl RegressionsFile {
 impl fmt::Display for RegressionsFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.head)?;
-        self.lines.values().try_for_each(|(_, text)| writeln!(f, "{text}"))?;
+        self.lines
+            .values()
+            .try_for_each(|(_, text)| writeln!(f, "{text}"))?;
         f.write_str(&self.tail)
     }
 }
@@ -198,7 +265,10 @@ mod tests {
         ];
 
         let add = |(seed, (kind, reason))| kinds.add_with_kind(Seed(seed), kind, reason);
-        assert_eq!((0..).zip(failures).map(add).collect::<Vec<_>>(), [1, 2, 1, 1]);
+        assert_eq!(
+            (0..).zip(failures).map(add).collect::<Vec<_>>(),
+            [1, 2, 1, 1]
+        );
 
         let (name, first) = kinds.iter_with_names().next().unwrap();
         assert_eq!((name, first.shape.as_str()), failures[0]);
@@ -234,13 +304,27 @@ mod tests {
 
     #[test]
     fn regressions_file_keeps_its_comments() {
-        let text =
-            "# Of the lost vote.\n\n7\n# An old one.\n0x10  panic  -  -  0.0.9/1  # boom\n# The end.\n";
+        let text = "# Of the lost vote.\n\
+             \n\
+             7\n\
+             # An old one.\n\
+             0x10  panic  -  -  0.0.9/1  # boom\n\
+             # The end.\n";
         let mut regressions = RegressionsFile::parse("a.seeds", text).unwrap();
         assert_eq!(regressions.to_string(), text);
-        assert!(regressions.iter().all(|regression| regression.has_same_digest(DIGEST)));
-        regressions.add(RegressionSeed::new(Seed(8), "log-matching", DIGEST, DIGEST), "n1 and n2 differ");
-        regressions.add(RegressionSeed::new(Seed(1), "", DIGEST, DIGEST), "valid, not as expected");
+        assert!(
+            regressions
+                .iter()
+                .all(|regression| regression.has_same_digest(DIGEST))
+        );
+        regressions.add(
+            RegressionSeed::new(Seed(8), "log-matching", DIGEST, DIGEST),
+            "n1 and n2 differ",
+        );
+        regressions.add(
+            RegressionSeed::new(Seed(1), "", DIGEST, DIGEST),
+            "valid, not as expected",
+        );
         let version = format!("{}/{DIGEST_SCHEME}", env!("CARGO_PKG_VERSION"));
         let expected = format!(
             "# Of the lost vote.\n\n\
@@ -249,7 +333,13 @@ mod tests {
             # An old one.\n0x10  panic  -  -  0.0.9/1  # boom\n# The end.\n"
         );
         assert_eq!(regressions.to_string(), expected);
-        assert!(!regressions.iter().next().unwrap().has_same_digest("fedcba9876543210"));
+        assert!(
+            !regressions
+                .iter()
+                .next()
+                .unwrap()
+                .has_same_digest("fedcba9876543210")
+        );
     }
 
     #[test]
@@ -257,10 +347,16 @@ mod tests {
         let seeds = |text: &str| {
             let regressions = RegressionsFile::parse("a.seeds", text).expect(text);
             assert_eq!(regressions.to_string(), text);
-            regressions.iter().map(|line| (line.seed.0, line.check.clone())).collect::<Vec<_>>()
+            regressions
+                .iter()
+                .map(|line| (line.seed.0, line.check.clone()))
+                .collect::<Vec<_>>()
         };
         let of = |seed, check: &str| (seed, check.to_owned());
-        assert_eq!(seeds("0x0,answered\n2;\n\"0x3\"\n"), [of(0, "answered"), of(2, "-"), of(3, "-")]);
+        assert_eq!(
+            seeds("0x0,answered\n2;\n\"0x3\"\n"),
+            [of(0, "answered"), of(2, "-"), of(3, "-")]
+        );
         let line = format!("0x7  panic  {DIGEST}  -  0.1.0/4  # n1, n2; \"x\"");
         for text in [
             format!("Seed,check,digest,settings,version\n{line}\n"),
@@ -272,7 +368,11 @@ mod tests {
         ] {
             assert_eq!(seeds(&text), [of(7, "panic")], "{text}");
             let regressions = RegressionsFile::parse("a.seeds", &text).expect("valid");
-            assert_eq!(regressions.iter().next().expect("a line").digest, DIGEST, "{text}");
+            assert_eq!(
+                regressions.iter().next().expect("a line").digest,
+                DIGEST,
+                "{text}"
+            );
         }
     }
 
@@ -283,7 +383,10 @@ mod tests {
             ("1; 2; 3\n", "a.seeds:1:1: `1; 2; 3` is not a seed"),
             ("\"x\",panic\n", "a.seeds:1:1: `x` is not a seed"),
             ("7\nx\n", "a.seeds:2:1: `x` is not a seed"),
-            ("# fine\n1 a b c d e\n", "a.seeds:2:1: `e` is an unexpected field"),
+            (
+                "# fine\n1 a b c d e\n",
+                "a.seeds:2:1: `e` is an unexpected field",
+            ),
         ] {
             let error = RegressionsFile::parse("a.seeds", text).unwrap_err();
             assert!(error.starts_with(expected), "{error}");

@@ -22,22 +22,47 @@ pub fn run_guarded(
 ) -> Result<Outcome, Interrupted> {
     let (is_interrupted, is_checking, events, digest) = (false, false, 0, Digest::new());
     let memory = MemoryGuard::new(scenario.limits.memory_bytes);
-    let mut progress =
-        RunInterrupter { watcher, interrupt, memory, is_interrupted, is_checking, events, digest };
+    let mut progress = RunInterrupter {
+        watcher,
+        interrupt,
+        memory,
+        is_interrupted,
+        is_checking,
+        events,
+        digest,
+    };
     let result = catch_panic(|| run(scenario, seed, &mut progress));
-    let RunInterrupter { is_interrupted, is_checking, events, digest, memory, .. } = progress;
+    let RunInterrupter {
+        is_interrupted,
+        is_checking,
+        events,
+        digest,
+        memory,
+        ..
+    } = progress;
     if is_interrupted {
         return Err(Interrupted);
     }
-    // A second run finds the event that caused the panic, because tracing every run would be slow. The first
-    // trace line of an event names the event. Some events, such as the start of a client, have no trace line.
+    // A second run finds the event that caused the panic, because tracing every run would be slow.
+    // The first trace line of an event names the event. Some events, such as the start of a client,
+    // have no trace line.
     let find_event = || {
         let mut event = None;
-        let on_line =
-            |line: TraceLine| event = event.take().or(Some(line).filter(|line| line.event > events));
-        let mut watcher = TraceWatcher { on_line, on_event: |_| !interrupt.is_interrupted() };
+        let on_line = |line: TraceLine| {
+            event = event
+                .take()
+                .or(Some(line).filter(|line| line.event > events))
+        };
+        let mut watcher = TraceWatcher {
+            on_line,
+            on_event: |_| !interrupt.is_interrupted(),
+        };
         let _ = catch_panic(|| run(scenario, seed, &mut watcher));
-        event.map(|TraceLine { time, kind, place, .. }| (time, format!("while handling {kind} {place}")))
+        event.map(
+            |TraceLine {
+                 time, kind, place, ..
+             }| (time, format!("while handling {kind} {place}")),
+        )
     };
     let panic = match result {
         Ok(mut outcome) => {
@@ -61,7 +86,11 @@ pub fn run_guarded(
     let event = if is_checking { None } else { find_event() };
     let event = event.map(|(time, event)| (Some(time), format!("; at {time}, {event}")));
     let (at, place) = event.unwrap_or_default();
-    let place = if is_checking { "; while checking the history" } else { &place };
+    let place = if is_checking {
+        "; while checking the history"
+    } else {
+        &place
+    };
     let detail = Some(format!("after {events} events: {panic}{place}"));
     Ok(Outcome {
         scenario: scenario.name.clone(),
@@ -69,10 +98,18 @@ pub fn run_guarded(
         seed,
         forks: scenario.forks_of_seed(seed).to_vec(),
         verdict: Verdict::Invalid,
-        checks: vec![CheckResult { name: PANIC, verdict: Verdict::Invalid, detail, at }],
+        checks: vec![CheckResult {
+            name: PANIC,
+            verdict: Verdict::Invalid,
+            detail,
+            at,
+        }],
         causes: vec![Cause::of_panic(PANIC, panic)],
         digest,
-        counters: Counters { events, ..Counters::default() },
+        counters: Counters {
+            events,
+            ..Counters::default()
+        },
         measures: Measures::not_measured(scenario, "the run ended in a panic"),
         ..Outcome::default()
     })
@@ -113,17 +150,23 @@ impl Watcher for RunInterrupter<'_> {
     fn on_event(&mut self, digest: Digest) -> bool {
         (self.events, self.digest) = (self.events + 1, digest);
         self.is_interrupted |= self.interrupt.is_interrupted();
-        self.watcher.on_event(digest) && !self.is_interrupted && !self.memory.is_exhausted(self.events)
+        self.watcher.on_event(digest)
+            && !self.is_interrupted
+            && !self.memory.is_exhausted(self.events)
     }
 
     fn describe_reached_limit(&self) -> Option<String> {
-        self.memory.describe_reached_limit().or_else(|| self.watcher.describe_reached_limit())
+        self.memory
+            .describe_reached_limit()
+            .or_else(|| self.watcher.describe_reached_limit())
     }
 
     fn on_check_step(&mut self) -> bool {
         self.is_checking = true;
         self.is_interrupted |= self.interrupt.is_interrupted();
-        self.watcher.on_check_step() && !self.is_interrupted && !self.memory.is_exhausted_by_checks()
+        self.watcher.on_check_step()
+            && !self.is_interrupted
+            && !self.memory.is_exhausted_by_checks()
     }
 }
 
@@ -139,9 +182,18 @@ mod tests {
             watcher.on_event(Digest::new());
             panic!("two leaders in term {}", seed.0)
         };
-        let outcome =
-            run_guarded(runner, &read_test_scenario(), Seed(7), &mut (), &Interrupt::default()).unwrap();
-        assert_eq!((outcome.verdict, outcome.counters.events), (Verdict::Invalid, 1));
+        let outcome = run_guarded(
+            runner,
+            &read_test_scenario(),
+            Seed(7),
+            &mut (),
+            &Interrupt::default(),
+        )
+        .unwrap();
+        assert_eq!(
+            (outcome.verdict, outcome.counters.events),
+            (Verdict::Invalid, 1)
+        );
         assert!(has_panicked(&outcome));
         let check = outcome.violation().unwrap();
         let detail = check.detail.as_deref().unwrap();
@@ -155,12 +207,21 @@ mod tests {
     #[test]
     fn kind_of_a_panic_is_its_source_location() {
         let runner = |_: &Scenario, seed: Seed, _: &mut dyn Watcher| -> Outcome {
-            assert!(seed.0 == 2, "{}", ["one text", "another text"][seed.0 as usize]);
+            assert!(
+                seed.0 == 2,
+                "{}",
+                ["one text", "another text"][seed.0 as usize]
+            );
             panic!("one text")
         };
         let [first, reworded, elsewhere] = [0, 1, 2].map(|seed| {
-            let outcome =
-                run_guarded(runner, &read_test_scenario(), Seed(seed), &mut (), &Interrupt::default());
+            let outcome = run_guarded(
+                runner,
+                &read_test_scenario(),
+                Seed(seed),
+                &mut (),
+                &Interrupt::default(),
+            );
             outcome.unwrap().cause().unwrap().name_failure_kind()
         });
 
@@ -173,7 +234,13 @@ mod tests {
     fn interrupted_run_has_no_result() {
         let interrupt = Interrupt::default();
         interrupt.stop_tasks();
-        let result = run_guarded(registry::run, &read_test_scenario(), Seed(1), &mut (), &interrupt);
+        let result = run_guarded(
+            registry::run,
+            &read_test_scenario(),
+            Seed(1),
+            &mut (),
+            &interrupt,
+        );
         assert_eq!(result.unwrap_err(), Interrupted);
     }
 }

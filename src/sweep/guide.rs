@@ -1,10 +1,13 @@
-//! A guided sweep continues earlier runs from rare abstract states, instead of starting every run with a new seed.
+//! A guided sweep continues earlier runs from rare abstract states, instead of starting every run
+//! with a new seed.
 //!
-//! A bug often needs several rare events in one run. If each of two events occurs in one of 1,000 runs, an
-//! unguided sweep needs a million runs. A guided sweep repeats a run with the first event, and forks it there.
+//! A bug often needs several rare events in one run. If each of two events occurs in one of 1,000
+//! runs, an unguided sweep needs a million runs. A guided sweep repeats a run with the first event,
+//! and forks it there.
 //!
-//! Each run uses one new seed of the range: as its first seed, or as the seed of its last fork. A run depends only
-//! on runs that are at least [`Guide::LAG`] seeds earlier, so the number of threads does not matter.
+//! Each run uses one new seed of the range: as its first seed, or as the seed of its last fork. A
+//! run depends only on runs that are at least [`Guide::LAG`] seeds earlier, so the number of
+//! threads does not matter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -55,24 +58,40 @@ const EVENTS_OF_FORK: u64 = 2_000;
 impl Guide {
     /// The number of runs that can be in progress at the same time.
     pub const LAG: u64 = 64;
-    /// After a batch of seeds, the guide forgets all states. Batches are independent, so shards can share them.
+    /// After a batch of seeds, the guide forgets all states. Batches are independent, so shards can
+    /// share them.
     pub const BATCH: u64 = 20_000;
 
     pub fn new(first_seed: Seed) -> Self {
         let (states, planned, coverage) = Default::default();
-        Guide { first_seed, runs: 0, states, planned, coverage }
+        Guide {
+            first_seed,
+            runs: 0,
+            states,
+            planned,
+            coverage,
+        }
     }
 
-    /// Returns the run that uses `seed`. The guide must know all runs up to `LAG` seeds before `seed`.
+    /// Returns the run that uses `seed`. The guide must know all runs up to `LAG` seeds before
+    /// `seed`.
     pub fn choose_run(&mut self, seed: Seed) -> ForkedSeed {
-        assert!(seed.0 - self.first_seed.0 < self.runs + Self::LAG, "the guide knows the earlier runs");
+        assert!(
+            seed.0 - self.first_seed.0 < self.runs + Self::LAG,
+            "the guide knows the earlier runs"
+        );
         self.planned.remove(&seed).unwrap_or_else(|| seed.into())
     }
 
-    /// Adds the runs in the order of their last seeds. Returns the number of states that no earlier run reached.
+    /// Adds the runs in the order of their last seeds. Returns the number of states that no earlier
+    /// run reached.
     pub fn add_run(&mut self, outcome: &Outcome) -> u64 {
         let (run, reached) = (outcome.forked_seed(), &outcome.states);
-        assert_eq!(run.last_seed().0 - self.first_seed.0, self.runs, "runs are added in order");
+        assert_eq!(
+            run.last_seed().0 - self.first_seed.0,
+            self.runs,
+            "runs are added in order"
+        );
         if self.runs.is_multiple_of(Self::BATCH) {
             self.states = KnownStates::default();
         }
@@ -82,11 +101,19 @@ impl Guide {
         let run = Arc::new(run);
         // Forks of a failing run would mostly repeat its failure.
         if outcome.violation().is_none() {
-            reached.iter().for_each(|state| self.states.add_state(&run, state, &mut draws));
+            reached
+                .iter()
+                .for_each(|state| self.states.add_state(&run, state, &mut draws));
         }
         let is_in_batch = self.runs % Self::BATCH + Self::LAG < Self::BATCH;
-        if let Some(seed) = next_seed.filter(|_| is_in_batch && draws.below(100) >= UNFORKED_PERCENT) {
-            self.planned.extend(self.states.fork_rare_state(seed, &mut draws).map(|run| (seed, run)));
+        if let Some(seed) =
+            next_seed.filter(|_| is_in_batch && draws.below(100) >= UNFORKED_PERCENT)
+        {
+            self.planned.extend(
+                self.states
+                    .fork_rare_state(seed, &mut draws)
+                    .map(|run| (seed, run)),
+            );
         }
         self.runs += 1;
         new_states
@@ -95,33 +122,63 @@ impl Guide {
 
 impl KnownStates {
     fn add_state(&mut self, run: &Arc<ForkedSeed>, reached: &ReachedState, draws: &mut impl Draw) {
-        let ReachedState { signature, view, at, events, .. } = *reached;
-        let (states, can_fork) = (&mut self.by_view[view], run.forks.len() < ForkedSeed::MAX_FORKS);
-        let Some(known) = self.indices.get(&signature).map(|index| &mut states[*index]) else {
+        let ReachedState {
+            signature,
+            view,
+            at,
+            events,
+            ..
+        } = *reached;
+        let (states, can_fork) = (
+            &mut self.by_view[view],
+            run.forks.len() < ForkedSeed::MAX_FORKS,
+        );
+        let Some(known) = self
+            .indices
+            .get(&signature)
+            .map(|index| &mut states[*index])
+        else {
             if can_fork {
                 self.indices.insert(signature, states.len());
-                states.push(KnownState { visits: 1, run: Arc::clone(run), at, events });
+                states.push(KnownState {
+                    visits: 1,
+                    run: Arc::clone(run),
+                    at,
+                    events,
+                });
             }
             return;
         };
         known.visits += 1;
         let is_shorter = events < known.events && run.forks.len() <= known.run.forks.len();
-        // A run with other settings may replace the stored run even if it is longer: it can reveal other bugs.
-        let has_other_settings = known.run.seed != run.seed && events < 4 * known.events + 2 * EVENTS_OF_FORK;
+        // A run with other settings may replace the stored run even if it is longer: it can reveal
+        // other bugs.
+        let has_other_settings =
+            known.run.seed != run.seed && events < 4 * known.events + 2 * EVENTS_OF_FORK;
         if can_fork && (is_shorter || has_other_settings && draws.below(2) == 0) {
-            *known = KnownState { visits: known.visits, run: Arc::clone(run), at, events };
+            *known = KnownState {
+                visits: known.visits,
+                run: Arc::clone(run),
+                at,
+                events,
+            };
         }
     }
 
     /// Prefers states that few runs have visited, and that a short run reaches.
     fn fork_rare_state(&mut self, seed: Seed, draws: &mut impl Draw) -> Option<ForkedSeed> {
         let states = &mut self.by_view[draws.below(AbstractState::VIEWS as u64) as usize];
-        let candidates = (0..CANDIDATES.min(states.len())).map(|_| draws.below(states.len() as u64) as usize);
-        let best = candidates.min_by_key(|&i| states[i].visits * (states[i].events + EVENTS_OF_FORK))?;
+        let candidates =
+            (0..CANDIDATES.min(states.len())).map(|_| draws.below(states.len() as u64) as usize);
+        let best =
+            candidates.min_by_key(|&i| states[i].visits * (states[i].events + EVENTS_OF_FORK))?;
         let state = &mut states[best];
         state.visits += 1;
         let mut run = ForkedSeed::clone(&state.run);
-        run.forks.push(Fork { at: state.at + SimDuration::from_ns(1), seed });
+        run.forks.push(Fork {
+            at: state.at + SimDuration::from_ns(1),
+            seed,
+        });
         Some(run)
     }
 }
@@ -151,19 +208,31 @@ impl StateCoverage {
         let mut table = Table::default();
         let runs: Vec<String> = growth.iter().map(|(runs, _)| runs.to_string()).collect();
         table.add_heading("after runs", runs.iter().map(String::as_str));
-        table.add_row("abstract states", growth.iter().map(|(_, states)| states.to_string()));
-        let missing = moments.iter().copied().filter(|moment| !self.moments.contains(moment));
+        table.add_row(
+            "abstract states",
+            growth.iter().map(|(_, states)| states.to_string()),
+        );
+        let missing = moments
+            .iter()
+            .copied()
+            .filter(|moment| !self.moments.contains(moment));
         let missing = missing.collect::<Vec<_>>().join(", ");
         let missing = if missing.is_empty() { "none" } else { &missing };
-        let StateCoverage { forked_runs, runs, .. } = self;
+        let StateCoverage {
+            forked_runs, runs, ..
+        } = self;
         format!(
-            "{table}{forked_runs} of {runs} runs continued an earlier run, so shares and intervals are no estimates\ncritical moments that no run reached: {missing}\n"
+            "{table}{forked_runs} of {runs} runs continued an earlier run, so shares and \
+             intervals are no estimates\n\
+             critical moments that no run reached: {missing}\n"
         )
     }
 
     fn add_run(&mut self, run: &ForkedSeed, reached: &[ReachedState]) -> u64 {
         let before = self.count_states();
-        let new = reached.iter().filter(|state| self.signatures.insert(state.signature, ()).is_none());
+        let new = reached
+            .iter()
+            .filter(|state| self.signatures.insert(state.signature, ()).is_none());
         self.moments.extend(new.map(|state| state.moment));
         self.runs += 1;
         self.forked_runs += u64::from(!run.forks.is_empty());

@@ -1,11 +1,12 @@
 //! Handles Ctrl-C, SIGTERM, and the SIGHUP of a closed terminal.
 //!
 //! 1. After the first signal, the command saves its finished results, and exits.
-//! 2. Another signal within a second has no effect, because the command `timeout` sends two signals.
+//! 2. Another signal within a second has no effect, because the command `timeout` sends two
+//!    signals.
 //! 3. A later signal ends the process immediately.
 //!
-//! The program looks for an interrupt after each event of a run and between the steps of a check. An
-//! unfinished run is discarded.
+//! The program looks for an interrupt after each event of a run and between the steps of a check.
+//! An unfinished run is discarded.
 
 use std::io;
 use std::sync::Arc;
@@ -27,7 +28,10 @@ pub struct Interrupted;
 impl Interrupt {
     /// Creates an interrupt that Ctrl-C and SIGTERM set after a call to `listen_for_signals`.
     pub fn create_interrupt_for_signals() -> Self {
-        Interrupt { set_by_signals: true, ..Interrupt::default() }
+        Interrupt {
+            set_by_signals: true,
+            ..Interrupt::default()
+        }
     }
 
     #[cfg(unix)]
@@ -53,7 +57,9 @@ impl Interrupt {
                 }
             }
         };
-        std::thread::Builder::new().name("signals".to_owned()).spawn(handle_signals)?;
+        std::thread::Builder::new()
+            .name("signals".to_owned())
+            .spawn(handle_signals)?;
         Ok(())
     }
 
@@ -61,9 +67,17 @@ impl Interrupt {
     pub fn listen_for_signals(&self) -> io::Result<()> {
         use signal_hook::consts::{SIGINT, SIGTERM};
         use signal_hook::flag::{register, register_conditional_shutdown};
-        for signal in [SIGINT, SIGTERM].into_iter().filter(|_| self.set_by_signals) {
-            // `register_conditional_shutdown` ends the process if an earlier signal has set `is_set`.
-            register_conditional_shutdown(signal, i32::from(INTERRUPTED_CODE), Arc::clone(&self.is_set))?;
+        for signal in [SIGINT, SIGTERM]
+            .into_iter()
+            .filter(|_| self.set_by_signals)
+        {
+            // `register_conditional_shutdown` ends the process if an earlier signal has set
+            // `is_set`.
+            register_conditional_shutdown(
+                signal,
+                i32::from(INTERRUPTED_CODE),
+                Arc::clone(&self.is_set),
+            )?;
             register(signal, Arc::clone(&self.is_set))?;
         }
         Ok(())
@@ -97,8 +111,9 @@ impl Interrupt {
     }
 }
 
-/// `nohup` starts a process that ignores SIGHUP. Scripts start background processes that ignore SIGINT. Only
-/// Linux lists the ignored signals in `/proc/self/status`. Elsewhere, SIGHUP keeps its initial effect.
+/// `nohup` starts a process that ignores SIGHUP. Scripts start background processes that ignore
+/// SIGINT. Only Linux lists the ignored signals in `/proc/self/status`. Elsewhere, SIGHUP keeps its
+/// initial effect.
 #[cfg(any(unix, test))]
 fn ignores_signal(status: &str, signal: i32) -> bool {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -121,9 +136,15 @@ mod tests {
     fn later_signal_ends_the_process() {
         let requests = |times: &[f64]| {
             let mut first = None;
-            times.iter().map(|now| is_second_stop_request(&mut first, *now)).collect::<Vec<_>>()
+            times
+                .iter()
+                .map(|now| is_second_stop_request(&mut first, *now))
+                .collect::<Vec<_>>()
         };
-        assert_eq!(requests(&[5.0, 5.0, 5.001, 5.9, 6.1]), [false, false, false, false, true]);
+        assert_eq!(
+            requests(&[5.0, 5.0, 5.001, 5.9, 6.1]),
+            [false, false, false, false, true]
+        );
         assert_eq!(requests(&[0.0, 0.7, 1.4]), [false, false, true]);
     }
 
@@ -136,6 +157,10 @@ mod tests {
         assert_eq!(ignored("0000000000001001"), [true, false, false]);
         assert_eq!(ignored("0000000000005002"), [false, true, true]);
         assert_eq!(ignored("0000000000001000"), [false; 3]);
-        assert_eq!(ignored("unknown"), [true, false, false], "SIGHUP keeps the effect that it had");
+        assert_eq!(
+            ignored("unknown"),
+            [true, false, false],
+            "SIGHUP keeps the effect that it had"
+        );
     }
 }

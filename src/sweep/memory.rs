@@ -1,7 +1,8 @@
 //! Ends a run before the process runs out of memory.
 //!
-//! The simulator cannot measure the state of a node, so the guard measures the memory of the whole process.
-//! This works only on Linux. Unlike other limits, the memory limit ends a run at an unpredictable event.
+//! The simulator cannot measure the state of a node, so the guard measures the memory of the whole
+//! process. This works only on Linux. Unlike other limits, the memory limit ends a run at an
+//! unpredictable event.
 
 use std::fs;
 use std::path::Path;
@@ -10,8 +11,8 @@ use std::sync::LazyLock;
 use super::Stopwatch;
 use crate::run::{Cause, LIMITS, Outcome};
 
-/// Saved results have no causes. In them, this text in the check `limits` shows that the memory limit ended the run,
-/// so it must not change.
+/// Saved results have no causes. In them, this text in the check `limits` shows that the memory
+/// limit ended the run, so it must not change.
 pub(crate) const MEMORY_LIMIT_HINT: &str = "see `limits.memory_bytes`";
 const OUT_OF_MEMORY: &str = "memory";
 /// Reading the clock after each event would slow down the run.
@@ -50,7 +51,8 @@ impl MemoryGuard {
         self.is_exhausted
     }
 
-    /// If the limit has ended the events of a run, its history is still checked, because it may show a violation.
+    /// If the limit has ended the events of a run, its history is still checked, because it may
+    /// show a violation.
     pub(super) fn is_exhausted_by_checks(&mut self) -> bool {
         if !self.is_exhausted {
             self.measure_if_due();
@@ -67,7 +69,8 @@ impl MemoryGuard {
         }
     }
 
-    /// The allocator may keep the memory of earlier runs, so only growth beyond the limit ends a run.
+    /// The allocator may keep the memory of earlier runs, so only growth beyond the limit ends a
+    /// run.
     fn add_measurement(&mut self, resident: u64) {
         let earlier = self.resident.replace(resident);
         self.is_exhausted = earlier.is_some_and(|earlier| resident > earlier.max(self.limit));
@@ -80,7 +83,10 @@ impl MemoryGuard {
 
     pub(super) fn describe_reached_limit(&self) -> Option<String> {
         let resident = self.resident.filter(|_| self.is_exhausted)?;
-        Some(format!("the program uses {} MiB of memory: {MEMORY_LIMIT_HINT}", resident >> 20))
+        Some(format!(
+            "the program uses {} MiB of memory: {MEMORY_LIMIT_HINT}",
+            resident >> 20
+        ))
     }
 }
 
@@ -103,21 +109,39 @@ fn read_file(path: &str) -> String {
 
 /// Returns the number that follows `label` at the start of a line.
 fn find_number(text: &str, label: &str) -> Option<u64> {
-    text.lines().find_map(|line| line.strip_prefix(label)?.split_whitespace().next()?.parse().ok())
+    text.lines().find_map(|line| {
+        line.strip_prefix(label)?
+            .split_whitespace()
+            .next()?
+            .parse()
+            .ok()
+    })
 }
 
 fn find_default_limit(read: impl Fn(&str) -> String) -> u64 {
-    let machine = find_number(&read("/proc/meminfo"), "MemTotal:").map(|kilobytes| kilobytes * 1024);
+    let machine =
+        find_number(&read("/proc/meminfo"), "MemTotal:").map(|kilobytes| kilobytes * 1024);
     // Each control group from the own group up to the root can have a limit.
     let groups = read("/proc/self/cgroup");
-    let own = groups.lines().find_map(|line| line.strip_prefix("0::")).unwrap_or("/");
-    let files =
-        Path::new(own).ancestors().map(|group| format!("/sys/fs/cgroup{}/memory.max", group.display()));
+    let own = groups
+        .lines()
+        .find_map(|line| line.strip_prefix("0::"))
+        .unwrap_or("/");
+    let files = Path::new(own)
+        .ancestors()
+        .map(|group| format!("/sys/fs/cgroup{}/memory.max", group.display()));
     let files = files.chain(["/sys/fs/cgroup/memory/memory.limit_in_bytes".to_owned()]);
-    let physical = files.filter_map(|file| find_number(&read(&file), "")).chain(machine);
+    let physical = files
+        .filter_map(|file| find_number(&read(&file), ""))
+        .chain(machine);
     // `ulimit -v` also counts reserved memory, and a growing vector reserves up to twice its size.
-    let address_space = find_number(&read("/proc/self/limits"), "Max address space").map(|bytes| bytes / 2);
-    physical.map(|bytes| bytes / 4 * 3).chain(address_space).min().unwrap_or(u64::MAX)
+    let address_space =
+        find_number(&read("/proc/self/limits"), "Max address space").map(|bytes| bytes / 2);
+    physical
+        .map(|bytes| bytes / 4 * 3)
+        .chain(address_space)
+        .min()
+        .unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -144,7 +168,9 @@ mod tests {
                 "/proc/meminfo" => "MemTotal:        8 kB\nMemFree: 1 kB".to_owned(),
                 "/proc/self/cgroup" => "0::/user/tests\n".to_owned(),
                 "/sys/fs/cgroup/user/memory.max" => format!("{container}\n"),
-                "/proc/self/limits" => format!("Max address space   {address_space}   unlimited   bytes"),
+                "/proc/self/limits" => {
+                    format!("Max address space   {address_space}   unlimited   bytes")
+                }
                 _ => String::new(),
             })
         };

@@ -1,10 +1,13 @@
-//! Runs a scenario with many seeds on all cores. Only `src/sweep` uses threads, signals and the wall clock.
+//! Runs a scenario with many seeds on all cores. Only `src/sweep` uses threads, signals and the
+//! wall clock.
 //!
 //! * [`in_order`] runs tasks on all cores, and delivers the results in order.
-//! * [`run_guarded`] runs a scenario with one seed. If the protocol panics, the verdict is `invalid`.
+//! * [`run_guarded`] runs a scenario with one seed. If the protocol panics, the verdict is
+//!   `invalid`.
 //! * [`run_twice`] finds the first event in which two runs of a seed differ.
 //! * [`Guide`] chooses the runs of a guided sweep.
-//! * [`Record`] is the row of a run in the table of a sweep. Sweep reports use only the data in records.
+//! * [`Record`] is the row of a run in the table of a sweep. Sweep reports use only the data in
+//!   records.
 //! * [`RegressionsFile`] lists seeds that failed in an earlier sweep.
 
 mod check;
@@ -21,7 +24,9 @@ mod statistics;
 #[cfg(test)]
 mod tests;
 
-pub use check::{CheckLimits, ConsistencyAnalysis, RequestedConsistency, check_consistency, check_history};
+pub use check::{
+    CheckLimits, ConsistencyAnalysis, RequestedConsistency, check_consistency, check_history,
+};
 pub use coverage::{EventCoverage, FaultCoverage, is_expected_violation};
 pub(crate) use determinism::run_twice_and_record_digests;
 pub use determinism::{EventDigestRecorder, RunDifference, run_twice};
@@ -50,8 +55,8 @@ use crate::scenario::Scenario;
 pub type RunFunction<'a> = &'a (dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome + Sync);
 
 impl Registry {
-    /// Runs `scenario` with each seed, on all cores. `inspect` receives the results in the order of the seeds.
-    /// If a protocol panics, the verdict of the run is `invalid`.
+    /// Runs `scenario` with each seed, on all cores. `inspect` receives the results in the order of
+    /// the seeds. If a protocol panics, the verdict of the run is `invalid`.
     ///
     /// ```
     /// # use atropos::{check::Verdict, registry::Registry, scenario::{Source, read}};
@@ -65,12 +70,30 @@ impl Registry {
     /// ```
     ///
     /// # Panics
-    /// The function panics if the registry does not contain the protocol, or if the system cannot start a thread.
+    /// The function panics if the registry does not contain the protocol, or if the system cannot
+    /// start a thread.
     pub fn sweep(&self, scenario: &Scenario, seeds: Range<u64>, mut inspect: impl FnMut(Outcome)) {
-        let is_known = self.specs().iter().any(|spec| spec.name == scenario.protocol);
-        assert!(is_known, "the registry has no protocol `{}`", scenario.protocol);
-        let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| self.run(scenario, seed, watcher);
-        let work = |i: u64| run_guarded(run, scenario, Seed(seeds.start + i), &mut (), &Interrupt::default());
+        let is_known = self
+            .specs()
+            .iter()
+            .any(|spec| spec.name == scenario.protocol);
+        assert!(
+            is_known,
+            "the registry has no protocol `{}`",
+            scenario.protocol
+        );
+        let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+            self.run(scenario, seed, watcher)
+        };
+        let work = |i: u64| {
+            run_guarded(
+                run,
+                scenario,
+                Seed(seeds.start + i),
+                &mut (),
+                &Interrupt::default(),
+            )
+        };
         let inspect = |_, outcome: Result<Outcome, Interrupted>| {
             inspect(outcome.expect("nothing interrupts the run"));
             Ok::<_, std::io::Error>(())

@@ -1,7 +1,11 @@
 //! Runs tasks on all cores, and delivers the results in order.
 //!
 //! To limit memory use, threads wait while too many results are undelivered.
-#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "sweeps may use threads and clocks")]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "sweeps may use threads and clocks"
+)]
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,17 +22,25 @@ pub fn count_available_threads() -> usize {
     available_parallelism().map_or(1, usize::from)
 }
 
-/// Runs the tasks 0 to `count - 1`. The current thread passes their results to `deliver` in this order.
+/// Runs the tasks 0 to `count - 1`. The current thread passes their results to `deliver` in this
+/// order.
 pub fn in_order<T: Send, E: From<io::Error>>(
     count: u64,
     threads: usize,
     work: impl Fn(u64) -> T + Sync,
     deliver: impl FnMut(u64, T) -> Result<(), E>,
 ) -> Result<(), E> {
-    in_order_with_window(count, threads, MAX_UNDELIVERED * threads.max(1), work, deliver)
+    in_order_with_window(
+        count,
+        threads,
+        MAX_UNDELIVERED * threads.max(1),
+        work,
+        deliver,
+    )
 }
 
-/// Like [`in_order`], but task `i` starts only after `deliver` has received the result of task `i - window`.
+/// Like [`in_order`], but task `i` starts only after `deliver` has received the result of task
+/// `i - window`.
 pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
     count: u64,
     threads: usize,
@@ -36,11 +48,19 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
     work: impl Fn(u64) -> T + Sync,
     mut deliver: impl FnMut(u64, T) -> Result<(), E>,
 ) -> Result<(), E> {
-    let threads = threads.max(1).min(usize::try_from(count).unwrap_or(usize::MAX));
+    let threads = threads
+        .max(1)
+        .min(usize::try_from(count).unwrap_or(usize::MAX));
     let (add_index, indices) = mpsc::channel();
     let (send_result, results) = mpsc::channel();
     let indices = Mutex::new(indices);
-    let next_index = || indices.lock().unwrap_or_else(PoisonError::into_inner).recv().ok();
+    let next_index = || {
+        indices
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .recv()
+            .ok()
+    };
     let run_worker = || {
         while let Some(index) = next_index() {
             let result = catch_unwind(AssertUnwindSafe(|| work(index)));
@@ -53,7 +73,10 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
         // `thread::scope` waits for all threads. A thread stops when its channels are disconnected.
         let (add_index, results) = (add_index, results);
         for started in 0..threads {
-            match Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, run_worker) {
+            match Builder::new()
+                .stack_size(STACK_BYTES)
+                .spawn_scoped(scope, run_worker)
+            {
                 Err(error) if started == 0 => {
                     let message = format!("cannot start a thread: {error}");
                     return Err(io::Error::new(error.kind(), message).into());
@@ -66,7 +89,9 @@ pub(crate) fn in_order_with_window<T: Send, E: From<io::Error>>(
         let mut remaining = 0..count;
         let mut add_indices = |max: usize| {
             for index in remaining.by_ref().take(max) {
-                add_index.send(index).expect("the receiver outlives the scope");
+                add_index
+                    .send(index)
+                    .expect("the receiver outlives the scope");
             }
         };
         add_indices(window);
@@ -120,9 +145,19 @@ mod tests {
 
     #[test]
     fn error_or_panic_stops_the_thread_pool() {
-        let stop = |index, _| if index == 5 { Err(io::Error::other("enough")) } else { Ok(()) };
-        assert_eq!(in_order(u64::MAX, 2, |i| i, stop).unwrap_err().to_string(), "enough");
-        let panics = catch_unwind(|| in_order(9, 2, |i| assert!(i < 3), |_, ()| Ok::<_, io::Error>(())));
+        let stop = |index, _| {
+            if index == 5 {
+                Err(io::Error::other("enough"))
+            } else {
+                Ok(())
+            }
+        };
+        assert_eq!(
+            in_order(u64::MAX, 2, |i| i, stop).unwrap_err().to_string(),
+            "enough"
+        );
+        let panics =
+            catch_unwind(|| in_order(9, 2, |i| assert!(i < 3), |_, ()| Ok::<_, io::Error>(())));
         assert!(panics.is_err());
     }
 }

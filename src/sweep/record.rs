@@ -1,5 +1,5 @@
-//! The row of one run in the table of a sweep. Sweep reports use only these rows, so merged shards give the
-//! same report as a single sweep.
+//! The row of one run in the table of a sweep. Sweep reports use only these rows, so merged shards
+//! give the same report as a single sweep.
 
 use std::borrow::Cow;
 
@@ -10,19 +10,27 @@ use crate::engine::Counters;
 use crate::history::OutcomeCounts;
 use crate::monitor::{Election, ProtocolEvents};
 use crate::report::RunResults;
-use crate::report::figures::{OptionalFigure, RunFigures, list_unreported_figures, name_counter_column};
+use crate::report::figures::{
+    OptionalFigure, RunFigures, list_unreported_figures, name_counter_column,
+};
 use crate::report::measures::{COLUMNS, RunMeasurements, collect_measured_values};
 use crate::run::{Cause, Outcome, PANIC};
 
 const FIRST_COLUMNS: &str =
     "seed,verdict,failing_check,digest,events,ok,fail,info,leader_terms,liveness_demanded";
-const ELECTION_COLUMNS: [&str; 6] =
-    ["election_after", "election_since_ns", "leader", "elected_ns", "followed_ns", "split"];
+const ELECTION_COLUMNS: [&str; 6] = [
+    "election_after",
+    "election_since_ns",
+    "leader",
+    "elected_ns",
+    "followed_ns",
+    "split",
+];
 /// Scripts rely on the positions of the columns, so new columns come after those of the measures.
 const ENDING_COLUMNS: [&str; 4] = ["end_ns", "seen", "ending", "reason"];
 const FAILURE_COLUMNS: [&str; 2] = ["failure_kind", "violation_ns"];
-/// The names of a protocol's counters are known only after its runs, so a row has one cell for all of them. The
-/// cell is a JSON list of names and values.
+/// The names of a protocol's counters are known only after its runs, so a row has one cell for all
+/// of them. The cell is a JSON list of names and values.
 const COUNTERS_COLUMN: &str = "protocol_counters";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -45,7 +53,8 @@ pub struct Record {
     pub ending: Ending,
     pub reason: String,
     pub(crate) measures: RunMeasurements,
-    /// Failures of the same kind form a group. The kind is empty if the run passed without a violation.
+    /// Failures of the same kind form a group. The kind is empty if the run passed without a
+    /// violation.
     pub failure_kind: String,
     pub violation_time: Option<SimTime>,
     pub(crate) figures: RunFigures,
@@ -73,7 +82,10 @@ impl Ending {
 impl Record {
     pub fn new(outcome: &Outcome, results: &RunResults, ending: Ending, reason: &str) -> Self {
         let failing_check = outcome.violation().map_or("", |check| check.name);
-        let cause = outcome.cause().filter(|_| ending != Ending::Differs).map(Cause::name_failure_kind);
+        let cause = outcome
+            .cause()
+            .filter(|_| ending != Ending::Differs)
+            .map(Cause::name_failure_kind);
 
         Record {
             seed: outcome.seed,
@@ -114,15 +126,23 @@ impl Record {
 
     /// Returns the heading for the rows of [`Self::row`].
     pub fn format_table_heading() -> String {
-        format!("{},{COUNTERS_COLUMN}", Self::format_heading_with_counters(&[]))
+        format!(
+            "{},{COUNTERS_COLUMN}",
+            Self::format_heading_with_counters(&[])
+        )
     }
 
-    /// Returns the heading of `sweep.csv`, which has a column for each of the protocol's `counters`.
+    /// Returns the heading of `sweep.csv`, which has a column for each of the protocol's
+    /// `counters`.
     pub(crate) fn format_heading_with_counters(counters: &[String]) -> String {
         let mut names = vec![Self::format_earlier_heading()];
         names.extend(FAILURE_COLUMNS.map(str::to_owned));
         names.extend(RunFigures::list_column_names());
-        names.extend(counters.iter().map(|name| quote_cell(&name_counter_column(name)).into_owned()));
+        names.extend(
+            counters
+                .iter()
+                .map(|name| quote_cell(&name_counter_column(name)).into_owned()),
+        );
         names.join(",")
     }
 
@@ -139,22 +159,60 @@ impl Record {
 
     pub fn row(&self) -> String {
         let counters = serde_json::json!(self.figures.protocol_counters).to_string();
-        format!("{},{}", self.format_row_with_counters(&[]), quote_cell(&counters))
+        format!(
+            "{},{}",
+            self.format_row_with_counters(&[]),
+            quote_cell(&counters)
+        )
     }
 
     /// Returns a row for the heading of [`Self::format_heading_with_counters`].
     pub(crate) fn format_row_with_counters(&self, counters: &[String]) -> String {
-        let Record { verdict, failing_check, digest, .. } = self;
-        let mut row = format!("{},{verdict},{},{digest}", self.forked_seed(), quote_cell(failing_check));
+        let Record {
+            verdict,
+            failing_check,
+            digest,
+            ..
+        } = self;
+        let mut row = format!(
+            "{},{verdict},{},{digest}",
+            self.forked_seed(),
+            quote_cell(failing_check)
+        );
 
         let OutcomeCounts { ok, fail, info } = self.operations;
-        let numbers = [self.counters.events, ok, fail, info, self.leader_terms, self.liveness_demanded];
-        let counted = self.protocol_events.list_counters().into_iter().chain(self.counters.iter());
-        row += &format_numbers(numbers.into_iter().chain(counted.map(|(_, value)| value)).map(Some));
+        let numbers = [
+            self.counters.events,
+            ok,
+            fail,
+            info,
+            self.leader_terms,
+            self.liveness_demanded,
+        ];
+        let counted = self
+            .protocol_events
+            .list_counters()
+            .into_iter()
+            .chain(self.counters.iter());
+        row += &format_numbers(
+            numbers
+                .into_iter()
+                .chain(counted.map(|(_, value)| value))
+                .map(Some),
+        );
         row += &format_election_fields(self.election.as_ref());
 
-        let seen: String = self.seen.iter().map(|&seen| if seen { '1' } else { '0' }).collect();
-        row += &format!(",{},{seen},{},{}", self.ended.as_ns(), self.ending, quote_cell(&self.reason));
+        let seen: String = self
+            .seen
+            .iter()
+            .map(|&seen| if seen { '1' } else { '0' })
+            .collect();
+        row += &format!(
+            ",{},{seen},{},{}",
+            self.ended.as_ns(),
+            self.ending,
+            quote_cell(&self.reason)
+        );
         row += &format_numbers(self.measures);
 
         row += &format!(",{}", quote_cell(&self.failure_kind));
@@ -163,11 +221,15 @@ impl Record {
             row.push(',');
             row += &quote_cell(&cell);
         }
-        row + &format_numbers(counters.iter().map(|name| self.figures.find_protocol_counter(name)))
+        row + &format_numbers(
+            counters
+                .iter()
+                .map(|name| self.figures.find_protocol_counter(name)),
+        )
     }
 
-    /// Reads a row of this or an earlier release. A row of `sweep.csv` does not name the counters of the
-    /// protocol, so its record has none.
+    /// Reads a row of this or an earlier release. A row of `sweep.csv` does not name the counters
+    /// of the protocol, so its record has none.
     pub fn parse(row: &str) -> Option<Self> {
         let cells = split_row(row)?;
         let mut cells = cells.iter().map(String::as_str).peekable();
@@ -193,12 +255,23 @@ impl Record {
         let digest = cells.next()?.to_owned();
 
         let mut number = || cells.next()?.parse().ok();
-        let mut counters = Counters { events: number()?, ..Counters::default() };
-        let operations = OutcomeCounts { ok: number()?, fail: number()?, info: number()? };
+        let mut counters = Counters {
+            events: number()?,
+            ..Counters::default()
+        };
+        let operations = OutcomeCounts {
+            ok: number()?,
+            fail: number()?,
+            info: number()?,
+        };
         let leader_terms = number()?;
         let liveness_demanded = number()?;
         let mut protocol_events = ProtocolEvents::default();
-        for value in protocol_events.values_mut().into_iter().chain(counters.values_mut()) {
+        for value in protocol_events
+            .values_mut()
+            .into_iter()
+            .chain(counters.values_mut())
+        {
             *value = number()?;
         }
 
@@ -214,7 +287,9 @@ impl Record {
             liveness_demanded,
             protocol_events,
             counters,
-            election: parse_election_fields(ELECTION_COLUMNS.map(|_| cells.next().unwrap_or_default()))?,
+            election: parse_election_fields(
+                ELECTION_COLUMNS.map(|_| cells.next().unwrap_or_default()),
+            )?,
             ended: SimTime::from_ns(cells.next()?.parse().ok()?),
             seen: cells.next()?.bytes().map(|byte| byte == b'1').collect(),
             ending: Ending::from_name(cells.next()?)?,
@@ -230,10 +305,24 @@ impl Record {
     fn fill_in_missing_columns(&mut self) {
         self.failure_kind = name_kind_without_cause(&self.failing_check, self.ending, self.verdict);
 
-        let Record { leader_terms, protocol_events, counters, election, .. } = *self;
-        let outcome = Outcome { leader_terms, protocol_events, counters, election, ..Outcome::default() };
+        let Record {
+            leader_terms,
+            protocol_events,
+            counters,
+            election,
+            ..
+        } = *self;
+        let outcome = Outcome {
+            leader_terms,
+            protocol_events,
+            counters,
+            election,
+            ..Outcome::default()
+        };
         self.figures.not_reported = list_unreported_figures(&outcome);
-        self.figures.not_reported.push(OptionalFigure::ProtocolCounters);
+        self.figures
+            .not_reported
+            .push(OptionalFigure::ProtocolCounters);
     }
 }
 
@@ -252,7 +341,11 @@ fn format_numbers(numbers: impl IntoIterator<Item = Option<u64>>) -> String {
 
 /// A field is empty if its number is unknown.
 fn parse_number(field: &str) -> Option<Option<u64>> {
-    if field.is_empty() { Some(None) } else { field.parse().ok().map(Some) }
+    if field.is_empty() {
+        Some(None)
+    } else {
+        field.parse().ok().map(Some)
+    }
 }
 
 fn parse_measured_values<'a>(cells: &mut impl Iterator<Item = &'a str>) -> Option<RunMeasurements> {
@@ -264,7 +357,11 @@ fn parse_measured_values<'a>(cells: &mut impl Iterator<Item = &'a str>) -> Optio
 }
 
 fn quote_cell(text: &str) -> Cow<'_, str> {
-    if text.contains([',', '"']) { format!("\"{}\"", text.replace('"', "\"\"")).into() } else { text.into() }
+    if text.contains([',', '"']) {
+        format!("\"{}\"", text.replace('"', "\"\"")).into()
+    } else {
+        text.into()
+    }
 }
 
 /// Returns `None` if the row ends within quotes.
@@ -287,11 +384,24 @@ fn split_row(row: &str) -> Option<Vec<String>> {
 }
 
 fn format_election_fields(election: Option<&Election>) -> String {
-    let Some(election) = election else { return ",".repeat(ELECTION_COLUMNS.len()) };
-    let after = if election.after_crash { "crash" } else { "start" };
+    let Some(election) = election else {
+        return ",".repeat(ELECTION_COLUMNS.len());
+    };
+    let after = if election.after_crash {
+        "crash"
+    } else {
+        "start"
+    };
     let leader = election.leader.map(|leader| u64::from(leader.0));
-    let [elected, followed] = [election.elected, election.followed].map(|time| time.map(SimDuration::as_ns));
-    let numbers = [Some(election.since.as_ns()), leader, elected, followed, election.split.map(u64::from)];
+    let [elected, followed] =
+        [election.elected, election.followed].map(|time| time.map(SimDuration::as_ns));
+    let numbers = [
+        Some(election.since.as_ns()),
+        leader,
+        elected,
+        followed,
+        election.split.map(u64::from),
+    ];
     format!(",{after}{}", format_numbers(numbers))
 }
 
@@ -306,7 +416,11 @@ fn parse_election_fields(fields: [&str; ELECTION_COLUMNS.len()]) -> Option<Optio
     Some(Some(Election {
         after_crash,
         since: SimTime::from_ns(parse_number(since)??),
-        leader: parse_number(leader)?.map(u32::try_from).transpose().ok()?.map(NodeId),
+        leader: parse_number(leader)?
+            .map(u32::try_from)
+            .transpose()
+            .ok()?
+            .map(NodeId),
         elected: parse_number(elected)?.map(SimDuration::from_ns),
         followed: parse_number(followed)?.map(SimDuration::from_ns),
         split: parse_number(split)?.map(|split| split == 1),
@@ -335,19 +449,28 @@ mod tests {
         let mut values = numbers.iter().copied().cycle();
         let mut next = || values.next().unwrap_or(7);
         let (mut protocol_events, mut counters) = (ProtocolEvents::default(), Counters::default());
-        for value in protocol_events.values_mut().into_iter().chain(counters.values_mut()) {
+        for value in protocol_events
+            .values_mut()
+            .into_iter()
+            .chain(counters.values_mut())
+        {
             *value = next();
         }
         counters.events = next();
         Record {
             seed: Seed(next()),
-            forks: Vec::from_iter(
-                numbers.get(1).map(|seed| Fork { at: SimTime::from_ns(7), seed: Seed(*seed) }),
-            ),
+            forks: Vec::from_iter(numbers.get(1).map(|seed| Fork {
+                at: SimTime::from_ns(7),
+                seed: Seed(*seed),
+            })),
             verdict: Verdict::Invalid,
             failing_check: "election-safety".to_owned(),
             digest: "0123456789abcdef".to_owned(),
-            operations: OutcomeCounts { ok: next(), fail: next(), info: next() },
+            operations: OutcomeCounts {
+                ok: next(),
+                fail: next(),
+                info: next(),
+            },
             leader_terms: next(),
             liveness_demanded: next(),
             protocol_events,
@@ -364,7 +487,10 @@ mod tests {
                 values: std::array::from_fn(|_| Some(next()).filter(|number| number % 4 > 0)),
                 part_name: Some("shard, \"or\" part".to_owned()),
                 not_reported: OptionalFigure::ALL[..ending % 4].to_vec(),
-                protocol_counters: vec![(reason.to_owned(), next()), ("failovers".to_owned(), next())],
+                protocol_counters: vec![
+                    (reason.to_owned(), next()),
+                    ("failovers".to_owned(), next()),
+                ],
             },
         }
     }
@@ -389,7 +515,10 @@ mod tests {
     #[test]
     fn table_heading_names_each_column() {
         let row = create_test_record(&[1], vec![], 0, "").row();
-        assert_eq!(Record::format_table_heading().split(',').count(), split_row(&row).unwrap().len());
+        assert_eq!(
+            Record::format_table_heading().split(',').count(),
+            split_row(&row).unwrap().len()
+        );
     }
 
     #[test]
@@ -400,11 +529,27 @@ mod tests {
         let mut fields = text.split(',').skip(1);
         let fields = ELECTION_COLUMNS.map(|_| fields.next().unwrap());
         assert_eq!(parse_election_fields(fields), Some(Some(election)));
-        assert_eq!(parse_election_fields([""; ELECTION_COLUMNS.len()]), Some(None));
-        for (i, bad) in [(0, ""), (0, "stop"), (1, ""), (1, "x"), (2, "4294967296"), (3, "-1"), (5, "yes")] {
+        assert_eq!(
+            parse_election_fields([""; ELECTION_COLUMNS.len()]),
+            Some(None)
+        );
+        for (i, bad) in [
+            (0, ""),
+            (0, "stop"),
+            (1, ""),
+            (1, "x"),
+            (2, "4294967296"),
+            (3, "-1"),
+            (5, "yes"),
+        ] {
             let mut damaged = fields;
             damaged[i] = bad;
-            assert_eq!(parse_election_fields(damaged), None, "{bad:?} as {}", ELECTION_COLUMNS[i]);
+            assert_eq!(
+                parse_election_fields(damaged),
+                None,
+                "{bad:?} as {}",
+                ELECTION_COLUMNS[i]
+            );
         }
     }
 
@@ -416,7 +561,13 @@ mod tests {
         assert!(row.ends_with(",5,"), "{row}");
 
         let heading = Record::format_heading_with_counters(&counters);
-        assert!(heading.ends_with(",protocol_counters_failovers,protocol_counters_absent"), "{heading}");
-        assert_eq!(Record::parse(&row).unwrap().figures.values, record.figures.values);
+        assert!(
+            heading.ends_with(",protocol_counters_failovers,protocol_counters_absent"),
+            "{heading}"
+        );
+        assert_eq!(
+            Record::parse(&row).unwrap().figures.values,
+            record.figures.values
+        );
     }
 }

@@ -14,7 +14,11 @@ use crate::report::summary_line::pluralize;
 use crate::report::{FigureStatistics, Table, ValueHistogram, format_counter_name};
 
 fn calculate_ratio(part: u64, whole: u64) -> f64 {
-    if whole == 0 { 0.0 } else { part as f64 / whole as f64 }
+    if whole == 0 {
+        0.0
+    } else {
+        part as f64 / whole as f64
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -32,7 +36,13 @@ pub struct Statistics {
 type CounterList<'a> = &'a [(&'static str, u64)];
 
 impl Statistics {
-    pub fn add(&mut self, verdict: Verdict, work: CounterList, events: CounterList, faults: CounterList) {
+    pub fn add(
+        &mut self,
+        verdict: Verdict,
+        work: CounterList,
+        events: CounterList,
+        faults: CounterList,
+    ) {
         match verdict {
             Verdict::Valid => self.valid += 1,
             Verdict::Invalid => self.invalid += 1,
@@ -43,7 +53,10 @@ impl Statistics {
                 if i == tallies.len() {
                     tallies.push((name, ValueHistogram::default()));
                 }
-                debug_assert_eq!(tallies[i].0, name, "every run has the same counters in the same order");
+                debug_assert_eq!(
+                    tallies[i].0, name,
+                    "every run has the same counters in the same order"
+                );
                 tallies[i].1.add(value, false);
             }
         }
@@ -56,9 +69,16 @@ impl Statistics {
     /// For each name of a counter, returns the median, and the number of runs with a nonzero value.
     pub fn summarize_counters(&self) -> impl Iterator<Item = (&'static str, u64, u64)> {
         self.counters.iter().flatten().flat_map(|(name, tally)| {
-            let mut all = COUNTERS.iter().map(|counter| counter.names).chain(ProtocolEvents::NAMES);
-            let names = all.find(|names| names[0] == *name).unwrap_or(std::slice::from_ref(name));
-            names.iter().map(|name| (*name, tally.median().unwrap_or(0), tally.count_nonzero()))
+            let mut all = COUNTERS
+                .iter()
+                .map(|counter| counter.names)
+                .chain(ProtocolEvents::NAMES);
+            let names = all
+                .find(|names| names[0] == *name)
+                .unwrap_or(std::slice::from_ref(name));
+            names
+                .iter()
+                .map(|name| (*name, tally.median().unwrap_or(0), tally.count_nonzero()))
         })
     }
 
@@ -68,11 +88,15 @@ impl Statistics {
             let tally = faults.iter().find(|(name, _)| *name == fault.counter);
             tally.map_or(0.0, |(_, tally)| tally.calculate_nonzero_share())
         };
-        injected.iter().filter(|fault| effect_share(fault) < FaultCoverage::MIN_SHARE).copied().collect()
+        injected
+            .iter()
+            .filter(|fault| effect_share(fault) < FaultCoverage::MIN_SHARE)
+            .copied()
+            .collect()
     }
 
-    /// If the sweep does not meet the expectations of its scenario, the `Err` in `expected` describes them. The
-    /// argument `first` is the seed of the first run with an unexpected result.
+    /// If the sweep does not meet the expectations of its scenario, the `Err` in `expected`
+    /// describes them. The argument `first` is the seed of the first run with an unexpected result.
     pub fn summarize_sweep(
         &self,
         mismatches: u64,
@@ -81,11 +105,17 @@ impl Statistics {
     ) -> String {
         // If the scenario expects violations, the unexpected result is a run without a violation.
         let is_unmet = matches!(expected, Some(Err(_)));
-        let which = if is_unmet { "first unexpected result at seed" } else { "first at seed" };
+        let which = if is_unmet {
+            "first unexpected result at seed"
+        } else {
+            "first at seed"
+        };
         let at = first.map_or(String::new(), |seed| format!("; {which} {seed}"));
         let seeds = pluralize(self.runs(), "seed", "seeds");
         if mismatches > 0 {
-            return format!("{mismatches} of {seeds} not deterministic: a second run differed{at}.");
+            return format!(
+                "{mismatches} of {seeds} not deterministic: a second run differed{at}."
+            );
         }
         let mut text = match self.invalid {
             0 => format!("No violation in {seeds}"),
@@ -105,12 +135,31 @@ impl Statistics {
     pub fn format_sweep_statistics(&self, injected: &[FaultCoverage], all_faults: bool) -> String {
         let runs = self.runs();
         let part = |(verdict, count): (Verdict, u64)| {
-            let text = format!("{count} {verdict} ({:.1} %)", 100.0 * calculate_ratio(count, runs));
-            if count == 0 { text } else { style_text(palette::choose_verdict_style(verdict), text) }
+            let text = format!(
+                "{count} {verdict} ({:.1} %)",
+                100.0 * calculate_ratio(count, runs)
+            );
+            if count == 0 {
+                text
+            } else {
+                style_text(palette::choose_verdict_style(verdict), text)
+            }
         };
-        let Statistics { valid, invalid, unknown, .. } = self;
-        let counts = [(Verdict::Valid, *valid), (Verdict::Invalid, *invalid), (Verdict::Unknown, *unknown)];
-        let (counts, elections) = (counts.map(part).join(", "), self.elections.create_election_table());
+        let Statistics {
+            valid,
+            invalid,
+            unknown,
+            ..
+        } = self;
+        let counts = [
+            (Verdict::Valid, *valid),
+            (Verdict::Invalid, *invalid),
+            (Verdict::Unknown, *unknown),
+        ];
+        let (counts, elections) = (
+            counts.map(part).join(", "),
+            self.elections.create_election_table(),
+        );
         let seeds = pluralize(runs, "seed", "seeds");
         let figures = self.figures.format_tables();
         format!(
@@ -122,7 +171,8 @@ impl Statistics {
     fn create_counter_table(&self, injected: &[FaultCoverage], all_faults: bool) -> Table {
         let label = |name: &str| format!("  {}", format_counter_name(name));
         let median = |tally: &ValueHistogram| tally.median().unwrap_or(0).to_string();
-        let share = |tally: &ValueHistogram| format!("{:.1} %", 100.0 * tally.calculate_nonzero_share());
+        let share =
+            |tally: &ValueHistogram| format!("{:.1} %", 100.0 * tally.calculate_nonzero_share());
         let median_and_share = |tally: &ValueHistogram| [median(tally), share(tally)];
         let [work, events, faults] = &self.counters;
         let mut table = Table::default();
@@ -130,11 +180,19 @@ impl Statistics {
         for (name, tally) in work {
             let figure = OptionalFigure::from_name(&name.replace(' ', "_"));
             let is_reported = figure.is_none_or(|figure| self.figures.reports(figure));
-            table.add_row(&label(name), [if is_reported { median(tally) } else { NOT_REPORTED.to_owned() }]);
+            table.add_row(
+                &label(name),
+                [if is_reported {
+                    median(tally)
+                } else {
+                    NOT_REPORTED.to_owned()
+                }],
+            );
         }
 
         // The share of runs that checked liveness matters most if it is 0.
-        let is_protocol_event = |name: &str| ProtocolEvents::NAMES.iter().any(|names| names[0] == name);
+        let is_protocol_event =
+            |name: &str| ProtocolEvents::NAMES.iter().any(|names| names[0] == name);
         let has_events = self.figures.reports(OptionalFigure::ProtocolEvents);
         table.add_heading("protocol events", ["median", "in runs"]);
         for (name, tally) in events {
@@ -145,7 +203,9 @@ impl Statistics {
 
         table.add_heading("fault counters", ["median", "in runs"]);
         let is_shown = |(name, tally): &&(&str, ValueHistogram)| {
-            all_faults || tally.count_nonzero() > 0 || injected.iter().any(|fault| fault.counter == *name)
+            all_faults
+                || tally.count_nonzero() > 0
+                || injected.iter().any(|fault| fault.counter == *name)
         };
         let mut shown = faults.iter().filter(is_shown).peekable();
         if shown.peek().is_none() {
@@ -182,10 +242,20 @@ const SIGMAS_95: f64 = 1.959_963_984_540_054;
 
 impl ElectionStatistics {
     pub fn add(&mut self, election: &Election) {
-        let group = if election.after_crash { &mut self.crash } else { &mut self.start };
+        let group = if election.after_crash {
+            &mut self.crash
+        } else {
+            &mut self.start
+        };
         group.runs += 1;
-        election.elected.iter().for_each(|elected| group.elected.add(*elected));
-        election.followed.iter().for_each(|followed| group.followed.add(*followed));
+        election
+            .elected
+            .iter()
+            .for_each(|elected| group.elected.add(*elected));
+        election
+            .followed
+            .iter()
+            .for_each(|followed| group.followed.add(*followed));
         if let Some(split) = election.split {
             group.first_terms += 1;
             group.splits += u64::from(split);
@@ -198,12 +268,21 @@ impl ElectionStatistics {
 
     pub fn create_election_table(&self) -> Table {
         let mut table = Table::default();
-        let groups = [("after the start", &self.start), ("after a leader's crash", &self.crash)];
+        let groups = [
+            ("after the start", &self.start),
+            ("after a leader's crash", &self.crash),
+        ];
         for (label, group) in groups.into_iter().filter(|(_, group)| group.runs > 0) {
             let label = format!("election {label}, ms");
             table.add_heading(&label, ["runs", "mean", "± 95 %", "p50", "p99.9", "max"]);
-            table.add_row("  until a leader is elected", group.elected.format_table_cells(group.runs));
-            table.add_row("  until all follow it", group.followed.format_table_cells(group.runs));
+            table.add_row(
+                "  until a leader is elected",
+                group.elected.format_table_cells(group.runs),
+            );
+            table.add_row(
+                "  until all follow it",
+                group.followed.format_table_cells(group.runs),
+            );
             if group.first_terms > 0 {
                 let [from, to] = calculate_confidence_interval(group.splits, group.first_terms);
                 let shares = [calculate_ratio(group.splits, group.first_terms), from, to];
@@ -250,14 +329,18 @@ impl DurationStatistics {
     fn calculate_mean_and_margin(&self) -> [f64; 2] {
         let n = self.tally.total as f64;
         let mean = self.tally.sum as f64 / n;
-        let variance = (self.sum_of_squares as f64 - n * mean.powi(2)).max(0.0) / (n - 1.0).max(1.0);
+        let variance =
+            (self.sum_of_squares as f64 - n * mean.powi(2)).max(0.0) / (n - 1.0).max(1.0);
         [mean / 1e6, SIGMAS_95 * (variance / n).sqrt() / 1e6]
     }
 
     /// Returns the median, the 99.9th percentile and the maximum, in milliseconds.
     /// An unfinished election counts as longer than all finished elections.
     fn calculate_quantiles_in_ms(&self, runs: u64) -> [Option<f64>; 3] {
-        let quantile = |per_mille| self.tally.calculate_quantile_with_missing_values(per_mille, runs);
+        let quantile = |per_mille| {
+            self.tally
+                .calculate_quantile_with_missing_values(per_mille, runs)
+        };
         let max = (self.tally.total == runs).then_some(self.tally.max);
         [quantile(500), quantile(999), max].map(|ns| ns.map(|ns| ns as f64 / 1e6))
     }
@@ -274,8 +357,12 @@ impl DurationStatistics {
     fn format_table_cells(&self, runs: u64) -> Vec<String> {
         let mut cells = vec![self.tally.total.to_string()];
         if self.tally.total > 0 {
-            cells.extend(self.calculate_mean_and_margin().map(|ms| format!("{ms:.3}")));
-            let text = |ms: Option<f64>| ms.map_or("unfinished".to_owned(), |ms| format!("{ms:.3}"));
+            cells.extend(
+                self.calculate_mean_and_margin()
+                    .map(|ms| format!("{ms:.3}")),
+            );
+            let text =
+                |ms: Option<f64>| ms.map_or("unfinished".to_owned(), |ms| format!("{ms:.3}"));
             cells.extend(self.calculate_quantiles_in_ms(runs).map(text));
         }
         cells
@@ -301,15 +388,20 @@ impl MeasurementStatistics {
     pub(crate) fn add(&mut self, cells: &RunMeasurements) {
         self.runs += 1;
         for ((tally, cell), (.., unit)) in self.columns.iter_mut().zip(cells).zip(COLUMNS) {
-            cell.iter().for_each(|value| tally.add(*value, unit.is_duration()));
+            cell.iter()
+                .for_each(|value| tally.add(*value, unit.is_duration()));
         }
     }
 
     fn list_columns(&self, of: Measure) -> impl Iterator<Item = (&MeasureColumn, &ValueHistogram)> {
-        COLUMNS.iter().zip(&self.columns).filter(move |(column, _)| column.0 == of)
+        COLUMNS
+            .iter()
+            .zip(&self.columns)
+            .filter(move |(column, _)| column.0 == of)
     }
 
-    /// In JSON, `known` is the number of measured runs. `runs` is the number of runs with a value above 0.
+    /// In JSON, `known` is the number of measured runs. `runs` is the number of runs with a value
+    /// above 0.
     pub fn to_json(&self, requested: &[Measure]) -> Value {
         let mut all = Map::new();
         for &measure in requested {
@@ -319,9 +411,12 @@ impl MeasurementStatistics {
                 let quantiles = find_p50_p99_and_max(tally).map(|quantiles| quantiles.map(convert));
                 let [p50, p99, max] = quantiles.unwrap_or_default();
                 let (known, runs) = (tally.total, tally.count_nonzero());
-                let mut entry = json!({ "known": known, "runs": runs, "p50": p50, "p99": p99, "max": max });
+                let mut entry =
+                    json!({ "known": known, "runs": runs, "p50": p50, "p99": p99, "max": max });
                 if unit.can_be_summed() {
-                    entry["total"] = (known > 0).then(|| unit.convert_measure_to_json(tally.sum)).into();
+                    entry["total"] = (known > 0)
+                        .then(|| unit.convert_measure_to_json(tally.sum))
+                        .into();
                 }
                 columns.insert((*json).to_owned(), entry);
             }
@@ -338,8 +433,16 @@ impl MeasurementStatistics {
     pub(crate) fn create_table_without(&self, requested: &[Measure], omitted: &[&str]) -> Table {
         let mut table = Table::default();
         for &measure in requested {
-            let known = self.list_columns(measure).map(|(_, tally)| tally.total).max().unwrap_or(0);
-            let heading = format!("{} (data from {known} of {} runs)", measure.name(), self.runs);
+            let known = self
+                .list_columns(measure)
+                .map(|(_, tally)| tally.total)
+                .max()
+                .unwrap_or(0);
+            let heading = format!(
+                "{} (data from {known} of {} runs)",
+                measure.name(),
+                self.runs
+            );
             table.add_heading(&heading, ["in runs", "p50", "p99", "max", "total"]);
             for ((_, name, _, label, unit), tally) in self.list_columns(measure) {
                 if omitted.contains(name) {
@@ -371,24 +474,47 @@ mod tests {
     fn fault_without_effect_in_most_runs_has_low_coverage() {
         let mut statistics = Statistics::default();
         for run in 0..100 {
-            statistics.add(Verdict::Valid, &[], &[], &[("crashes", u64::from(run < 4)), ("pauses", 1)]);
+            statistics.add(
+                Verdict::Valid,
+                &[],
+                &[],
+                &[("crashes", u64::from(run < 4)), ("pauses", 1)],
+            );
         }
-        let fault = |counter| FaultCoverage { kind: "any", counter };
+        let fault = |counter| FaultCoverage {
+            kind: "any",
+            counter,
+        };
         assert_eq!(
             statistics.find_faults_with_low_coverage(&[fault("crashes"), fault("pauses")]),
             [fault("crashes")]
         );
         // The fault `admin` has an effect, but no counter.
         let text = Statistics::default().format_sweep_statistics(&[], false);
-        assert!(text.contains("fault counters") && text.contains("\n  all are 0 "), "{text}");
+        assert!(
+            text.contains("fault counters") && text.contains("\n  all are 0 "),
+            "{text}"
+        );
     }
 
     #[test]
     fn counter_summary_has_old_and_new_names() {
         let mut statistics = Statistics::default();
-        statistics.add(Verdict::Valid, &[("operations ok", 5)], &[("conflicts", 2)], &[("misses", 3)]);
+        statistics.add(
+            Verdict::Valid,
+            &[("operations ok", 5)],
+            &[("conflicts", 2)],
+            &[("misses", 3)],
+        );
         let summary: Vec<_> = statistics.summarize_counters().collect();
-        assert_eq!(summary[..3], [("operations ok", 5, 1), ("conflicts", 2, 1), ("log_truncations", 2, 1)]);
+        assert_eq!(
+            summary[..3],
+            [
+                ("operations ok", 5, 1),
+                ("conflicts", 2, 1),
+                ("log_truncations", 2, 1)
+            ]
+        );
         assert_eq!(summary[3..], [("misses", 3, 1), ("faults_skipped", 3, 1)]);
     }
 
@@ -396,9 +522,19 @@ mod tests {
     fn sweep_summary_has_the_number_of_seeds() {
         let seed = "0x1e".parse().unwrap();
         let first = Some(&seed);
-        let valid = Statistics { valid: 1000, ..Statistics::default() };
-        assert_eq!(valid.summarize_sweep(0, None, None), "No violation in 1000 seeds.");
-        let cut = Statistics { valid: 983, invalid: 17, ..Statistics::default() };
+        let valid = Statistics {
+            valid: 1000,
+            ..Statistics::default()
+        };
+        assert_eq!(
+            valid.summarize_sweep(0, None, None),
+            "No violation in 1000 seeds."
+        );
+        let cut = Statistics {
+            valid: 983,
+            invalid: 17,
+            ..Statistics::default()
+        };
         assert_eq!(
             cut.summarize_sweep(0, None, first),
             "Violations in 17 of 1000 seeds; first at seed 0x1e."
@@ -409,11 +545,15 @@ mod tests {
         );
         assert_eq!(
             cut.summarize_sweep(0, Some(Err("invalid was expected in every run")), first),
-            "Violations in 17 of 1000 seeds, but invalid was expected in every run; first unexpected result at \
-             seed 0x1e."
+            "Violations in 17 of 1000 seeds, but invalid was expected in every run; first \
+             unexpected result at seed 0x1e."
         );
         assert_eq!(
-            Statistics { unknown: 1, ..Statistics::default() }.summarize_sweep(0, None, None),
+            Statistics {
+                unknown: 1,
+                ..Statistics::default()
+            }
+            .summarize_sweep(0, None, None),
             "No violation in 1 seed, 1 unknown."
         );
         assert_eq!(
@@ -453,11 +593,25 @@ mod tests {
         assert!((elected("margin_95") - 1.959_964 * (32.0f64 / 56.0).sqrt()).abs() < 1e-6);
         // The percentiles treat an election without a leader as infinitely long.
         assert!((elected("p50") - 5.0).abs() < 0.002);
-        assert_eq!((&start["elected_ms"]["p999"], &start["elected_ms"]["max"]), (&Value::Null, &Value::Null));
-        assert!(elections.create_election_table().to_string().contains("  unfinished"));
-        assert_eq!((&start["split"]["runs"], &start["split"]["of"]), (&1.into(), &8.into()));
+        assert_eq!(
+            (&start["elected_ms"]["p999"], &start["elected_ms"]["max"]),
+            (&Value::Null, &Value::Null)
+        );
+        assert!(
+            elections
+                .create_election_table()
+                .to_string()
+                .contains("  unfinished")
+        );
+        assert_eq!(
+            (&start["split"]["runs"], &start["split"]["of"]),
+            (&1.into(), &8.into())
+        );
         let [from, to] = calculate_confidence_interval(1, 8);
-        assert!((from - 0.022_4).abs() < 1e-4 && (to - 0.470_9).abs() < 1e-4, "{from} {to}");
+        assert!(
+            (from - 0.022_4).abs() < 1e-4 && (to - 0.470_9).abs() < 1e-4,
+            "{from} {to}"
+        );
         assert_eq!(calculate_confidence_interval(0, 10)[0], 0.0);
     }
 
@@ -477,15 +631,31 @@ mod tests {
         let json = statistics.to_json(&Measure::ALL);
         let expected = json!({ "known": 5, "runs": 2, "p50": 0, "p99": 7, "max": 7, "total": 12 });
         assert_eq!(json["durability"]["lost"], expected);
-        let nothing = json!({ "known": 0, "runs": 0, "p50": null, "p99": null, "max": null, "total": null });
+        let nothing =
+            json!({ "known": 0, "runs": 0, "p50": null, "p99": null, "max": null, "total": null });
         assert_eq!(json["outage"]["total_ms"], nothing);
-        assert!(json["staleness"]["time_behind_ms"].get("total").is_none(), "maxima have no total");
+        assert!(
+            json["staleness"]["time_behind_ms"].get("total").is_none(),
+            "maxima have no total"
+        );
         let table = anstream::adapter::strip_str(
-            &statistics.create_measurement_table(&[Measure::Durability]).to_string(),
+            &statistics
+                .create_measurement_table(&[Measure::Durability])
+                .to_string(),
         )
         .to_string();
-        let words = |line: usize| table.lines().nth(line).unwrap().split_whitespace().collect::<Vec<_>>();
-        assert_eq!(words(0)[..7], ["durability", "(data", "from", "5", "of", "6", "runs)"]);
+        let words = |line: usize| {
+            table
+                .lines()
+                .nth(line)
+                .unwrap()
+                .split_whitespace()
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            words(0)[..7],
+            ["durability", "(data", "from", "5", "of", "6", "runs)"]
+        );
         assert_eq!(words(2), ["lost", "2", "0", "7", "7", "12"]);
         assert_eq!(words(1), ["acknowledged", "writes", "-"]);
         assert_eq!(statistics.create_measurement_table(&[]).to_string(), "");

@@ -8,14 +8,15 @@ use crate::base::SimTime;
 use crate::history::Value;
 use crate::monitor::{ObservationMeaning, Role};
 
-/// Earlier messages rarely matter, and a chain of heartbeats can reach back to the start of the run.
+/// Earlier messages rarely matter, and a chain of heartbeats can reach back to the start of the
+/// run.
 const MAX_CHAIN_MESSAGES: usize = 4;
 const MAX_OTHER_REPLIES: usize = 4;
 const MAX_STATE_OBSERVATIONS: usize = 2;
 
 impl Recording {
-    /// Returns the steps that led to `last` and `last` itself, oldest first. A chain begins at a timer, a start,
-    /// or the call of an operation.
+    /// Returns the steps that led to `last` and `last` itself, oldest first. A chain begins at a
+    /// timer, a start, or the call of an operation.
     pub(super) fn find_causal_chain(&self, last: usize, operations: &Operations) -> Vec<usize> {
         let (mut chain, mut messages) = (vec![last], 0);
         while let Some(&step) = chain.last() {
@@ -23,7 +24,9 @@ impl Recording {
                 _ if step != last && operations.find_called_in(step).is_some() => None,
                 Cause::Message(message) => {
                     messages += 1;
-                    self.messages[message].origin.map(|origin| origin.created_in)
+                    self.messages[message]
+                        .origin
+                        .map(|origin| origin.created_in)
                 }
                 Cause::Write(step) => Some(step),
                 Cause::None => None,
@@ -38,12 +41,16 @@ impl Recording {
         chain
     }
 
-    /// A chain contains only the reply that completed a quorum. Returns the steps that handled the other replies.
+    /// A chain contains only the reply that completed a quorum. Returns the steps that handled the
+    /// other replies.
     pub(super) fn find_other_replies(&self, chain: &[usize]) -> Vec<usize> {
-        let received: Vec<(usize, &Message)> =
-            chain.iter().filter_map(|&step| Some((step, self.find_received_message(step)?.1))).collect();
-        let is_round_trip =
-            |pair: &&[(usize, &Message)]| pair[1].1.request.is_none() && pair[0].1.from == pair[1].1.to;
+        let received: Vec<(usize, &Message)> = chain
+            .iter()
+            .filter_map(|&step| Some((step, self.find_received_message(step)?.1)))
+            .collect();
+        let is_round_trip = |pair: &&[(usize, &Message)]| {
+            pair[1].1.request.is_none() && pair[0].1.from == pair[1].1.to
+        };
         let Some(&[(_, call), (last, reply)]) = received.windows(2).rfind(is_round_trip) else {
             return Vec::new();
         };
@@ -52,25 +59,34 @@ impl Recording {
             let is_other_reply = |other: &Message| {
                 other.to == reply.to && other.variant == reply.variant && other.from != reply.from
             };
-            if let Some((_, other)) =
-                self.find_received_message(step).filter(|(_, other)| is_other_reply(other))
+            if let Some((_, other)) = self
+                .find_received_message(step)
+                .filter(|(_, other)| is_other_reply(other))
             {
                 latest_by_sender.insert(other.from, step);
             }
         }
-        latest_by_sender.into_values().take(MAX_OTHER_REPLIES).collect()
+        latest_by_sender
+            .into_values()
+            .take(MAX_OTHER_REPLIES)
+            .collect()
     }
 
     pub(super) fn find_role(&self, lane: usize, at: SimTime) -> Option<&RolePeriod> {
-        self.roles.iter().rfind(|role| role.lane == lane && role.period.contains(&at))
+        self.roles
+            .iter()
+            .rfind(|role| role.lane == lane && role.period.contains(&at))
     }
 
-    /// Finds another node of the same group that became leader after `lane` took its role, and before `at`.
+    /// Finds another node of the same group that became leader after `lane` took its role, and
+    /// before `at`.
     pub(super) fn find_newer_leader(&self, lane: usize, at: SimTime) -> Option<&RolePeriod> {
         let own = self.find_role(lane, at)?;
 
         let is_rival = |other: &&RolePeriod| {
-            other.role == Role::Leader && other.lane != lane && self.are_in_same_group([other.lane, lane])
+            other.role == Role::Leader
+                && other.lane != lane
+                && self.are_in_same_group([other.lane, lane])
         };
         let is_newer = |other: &&RolePeriod| {
             (own.period.start..at).contains(&other.period.start) && other.term != own.term
@@ -78,22 +94,28 @@ impl Recording {
         self.roles.iter().filter(is_rival).rfind(is_newer)
     }
 
-    /// Returns the latest observations of different kinds that `lane` made in its incarnation until the step
-    /// `last`, oldest first. The last applied entry is always among them. Observations of other keys are skipped.
+    /// Returns the latest observations of different kinds that `lane` made in its incarnation until
+    /// the step `last`, oldest first. The last applied entry is always among them. Observations of
+    /// other keys are skipped.
     pub(super) fn find_latest_observations(
         &self,
         lane: usize,
         last: usize,
         key: Option<&Value>,
     ) -> Vec<&Observation> {
-        let is_start = |&step: &usize| self.steps[step].lane == lane && self.steps[step].kind == "start";
+        let is_start =
+            |&step: &usize| self.steps[step].lane == lane && self.steps[step].kind == "start";
         let steps = (0..=last).rfind(is_start).unwrap_or(0)..=last;
         let is_relevant = |observation: &&Observation| {
-            let is_own =
-                steps.contains(&observation.origin.released_in) && self.find_observer(observation) == lane;
-            let is_role =
-                matches!(observation.meaning, ObservationMeaning::Role(..) | ObservationMeaning::RoleInGroup);
-            let is_of_other_key = key.zip(observation.key.as_ref()).is_some_and(|(key, other)| key != other);
+            let is_own = steps.contains(&observation.origin.released_in)
+                && self.find_observer(observation) == lane;
+            let is_role = matches!(
+                observation.meaning,
+                ObservationMeaning::Role(..) | ObservationMeaning::RoleInGroup
+            );
+            let is_of_other_key = key
+                .zip(observation.key.as_ref())
+                .is_some_and(|(key, other)| key != other);
             is_own && !is_role && !is_of_other_key
         };
         let relevant = || self.observations.iter().rev().filter(is_relevant);
@@ -114,7 +136,8 @@ impl Recording {
     /// Returns the indices of the requests of `operation`, including retries.
     pub(super) fn list_requests(&self, operation: &PlacedOperation) -> Vec<usize> {
         let count_before = |time| self.messages.partition_point(|message| message.sent < time);
-        let sent = count_before(operation.start)..count_before(operation.end.unwrap_or(SimTime::MAX));
+        let sent =
+            count_before(operation.start)..count_before(operation.end.unwrap_or(SimTime::MAX));
         let own = sent.filter(|&index| self.messages[index].from == operation.lane);
         let response = operation
             .return_step
@@ -122,22 +145,35 @@ impl Recording {
             .map(|(_, message)| message);
         let first = || own.clone().next().map(|index| &self.messages[index]);
         let id = response.or_else(first).and_then(|message| message.request);
-        own.filter(|&index| self.messages[index].request == id).collect()
+        own.filter(|&index| self.messages[index].request == id)
+            .collect()
     }
 
     /// Returns the response that the receiver of `request` sent for it.
     pub(super) fn find_response(&self, request: usize) -> Option<usize> {
-        let Message { from, to, request: id, delivery, ended, .. } = &self.messages[request];
+        let Message {
+            from,
+            to,
+            request: id,
+            delivery,
+            ended,
+            ..
+        } = &self.messages[request];
         let answers = |other: &Message| {
             (other.from, other.to, other.request) == (*to, *from, *id) && other.sent >= *ended
         };
-        let found = self.messages[request..].iter().position(answers).map(|offset| request + offset);
+        let found = self.messages[request..]
+            .iter()
+            .position(answers)
+            .map(|offset| request + offset);
         found.filter(|_| matches!(delivery, Delivery::Handled { .. }))
     }
 }
 
 impl Operations {
     pub(super) fn find_called_in(&self, step: usize) -> Option<&PlacedOperation> {
-        self.list.iter().find(|operation| operation.call_step == Some(step))
+        self.list
+            .iter()
+            .find(|operation| operation.call_step == Some(step))
     }
 }

@@ -1,7 +1,7 @@
 //! Writes a recording in the Trace Event Format of Chrome, which Perfetto opens.
 //!
-//! Each node and client is a process. Steps are slices, and messages are flows between slices. Operations, roles
-//! and faults are asynchronous slices, because they can overlap.
+//! Each node and client is a process. Steps are slices, and messages are flows between slices.
+//! Operations, roles and faults are asynchronous slices, because they can overlap.
 
 use std::io::{self, Write};
 use std::ops::Range;
@@ -30,7 +30,11 @@ impl TraceEventWriter<'_> {
         (event["pid"], event["tid"]) = ((lane + 1).into(), (lane + 1).into());
         event["ts"] = convert_to_microseconds(at.clamp(self.period.start, self.period.end).as_ns());
         self.count += 1;
-        write!(self.out, "{}\n{event}", if self.count == 1 { "" } else { "," })
+        write!(
+            self.out,
+            "{}\n{event}",
+            if self.count == 1 { "" } else { "," }
+        )
     }
 
     fn write_period(
@@ -47,7 +51,11 @@ impl TraceEventWriter<'_> {
         let mut begin = json!({"ph": "b", "cat": category, "name": name, "id2": id});
         begin["args"] = args;
         self.write(lane, period.start, begin)?;
-        self.write(lane, period.end, json!({"ph": "e", "cat": category, "name": name, "id2": id}))
+        self.write(
+            lane,
+            period.end,
+            json!({"ph": "e", "cat": category, "name": name, "id2": id}),
+        )
     }
 }
 
@@ -61,12 +69,32 @@ pub(super) fn write_trace(
     out: &mut dyn Write,
 ) -> io::Result<()> {
     write!(out, r#"{{"displayTimeUnit":"ns","traceEvents":["#)?;
-    let mut events = TraceEventWriter { out, period: &recording.period, count: 0 };
+    let mut events = TraceEventWriter {
+        out,
+        period: &recording.period,
+        count: 0,
+    };
     let fault_lane = recording.lane_names.len();
-    for (lane, name) in recording.lane_names.iter().map(String::as_str).chain(["faults"]).enumerate() {
-        let names = [("process_name", json!({"name": name})), ("thread_name", json!({"name": "events"}))];
-        for (name, args) in names.into_iter().chain([("process_sort_index", json!({"sort_index": lane}))]) {
-            events.write(lane, SimTime::ZERO, json!({"ph": "M", "name": name, "args": args}))?;
+    for (lane, name) in recording
+        .lane_names
+        .iter()
+        .map(String::as_str)
+        .chain(["faults"])
+        .enumerate()
+    {
+        let names = [
+            ("process_name", json!({"name": name})),
+            ("thread_name", json!({"name": "events"})),
+        ];
+        for (name, args) in names
+            .into_iter()
+            .chain([("process_sort_index", json!({"sort_index": lane}))])
+        {
+            events.write(
+                lane,
+                SimTime::ZERO,
+                json!({"ph": "M", "name": name, "args": args}),
+            )?;
         }
     }
     write_steps(recording, &mut events)?;
@@ -79,13 +107,13 @@ pub(super) fn write_trace(
                     message.sent,
                     json!({"ph": "s", "cat": STEP_CATEGORY, "name": name, "id": id}),
                 )?;
-                let end = json!({"ph": "f", "bp": "e", "cat": STEP_CATEGORY, "name": name, "id": id});
+                let end =
+                    json!({"ph": "f", "bp": "e", "cat": STEP_CATEGORY, "name": name, "id": id});
                 events.write(message.to, message.ended, end)?;
             }
             (Delivery::Lost { why }, _) => {
                 let args = json!({"to": recording.lane_names[message.to], "why": why, "text": message.text});
-                let lost =
-                    json!({"ph": "i", "s": "t", "cat": "lost", "name": format!("lost {name}"), "args": args});
+                let lost = json!({"ph": "i", "s": "t", "cat": "lost", "name": format!("lost {name}"), "args": args});
                 events.write(message.from, message.ended, lost)?;
             }
             _ => {}
@@ -94,7 +122,12 @@ pub(super) fn write_trace(
     for operation in &operations.list {
         let args = json!({"key": operation.key, "outcome": operation.describe_outcome(), "origin": operation.origin});
         let period = operation.start..operation.end.unwrap_or(SimTime::MAX);
-        events.write_period(operation.lane, &period, ["operation", &operation.label], args)?;
+        events.write_period(
+            operation.lane,
+            &period,
+            ["operation", &operation.label],
+            args,
+        )?;
     }
     for role in &recording.roles {
         events.write_period(
@@ -121,16 +154,28 @@ fn write_steps(recording: &Recording, events: &mut TraceEventWriter) -> io::Resu
     let durations = recording.steps.iter().rev().map(|step| {
         let (time, duration) = &mut next[step.lane];
         if step.time < *time {
-            (*time, *duration) =
-                (step.time, MAX_SLICE_NS.min((time.as_ns() - step.time.as_ns()).div_ceil(2)));
+            (*time, *duration) = (
+                step.time,
+                MAX_SLICE_NS.min((time.as_ns() - step.time.as_ns()).div_ceil(2)),
+            );
         }
         *duration
     });
     let durations: Vec<u64> = durations.collect();
-    for (index, (step, duration)) in recording.steps.iter().zip(durations.into_iter().rev()).enumerate() {
-        let name = recording.find_received_message(index).map_or(step.kind, |(_, message)| &message.kind);
-        let observed: Vec<&str> =
-            recording.list_observations(index).iter().map(|other| &*other.text).collect();
+    for (index, (step, duration)) in recording
+        .steps
+        .iter()
+        .zip(durations.into_iter().rev())
+        .enumerate()
+    {
+        let name = recording
+            .find_received_message(index)
+            .map_or(step.kind, |(_, message)| &message.kind);
+        let observed: Vec<&str> = recording
+            .list_observations(index)
+            .iter()
+            .map(|other| &*other.text)
+            .collect();
         let args = json!({"event": step.event, "text": recording.describe_step(index), "observed": observed});
         let duration = convert_to_microseconds(duration);
         events.write(

@@ -5,24 +5,29 @@ const MAX_CHARACTERS: usize = 600;
 const MIN_HASH_DIGITS: usize = 17;
 const KEPT_HASH_DIGITS: usize = 6;
 
-/// Shortens a text to its first word, without the wrappers of roles: `First(Vote { … })` becomes `Vote`.
+/// Shortens a text to its first word, without the wrappers of roles: `First(Vote { … })` becomes
+/// `Vote`.
 pub(super) fn shorten_to_first_word(text: &str) -> Option<&str> {
-    let inner = ["First(", "Second("].iter().find_map(|wrapper| text.strip_prefix(wrapper));
+    let inner = ["First(", "Second("]
+        .iter()
+        .find_map(|wrapper| text.strip_prefix(wrapper));
     match inner.filter(|inner| inner.starts_with(char::is_uppercase)) {
         Some(inner) => shorten_to_first_word(inner),
-        None if text.starts_with(char::is_alphabetic) => {
-            text.split(|c: char| !c.is_alphanumeric() && c != '_').next()
-        }
+        None if text.starts_with(char::is_alphabetic) => text
+            .split(|c: char| !c.is_alphanumeric() && c != '_')
+            .next(),
         None => None,
     }
 }
 
-/// Keeps only the first digits of hashes, which are enough to compare them and to find them in the trace.
+/// Keeps only the first digits of hashes, which are enough to compare them and to find them in the
+/// trace.
 pub(super) fn shorten_debug_text(text: &str) -> String {
     let mut short = String::with_capacity(text.len().min(MAX_CHARACTERS));
     let mut rest = text;
-    while let Some(start) =
-        rest.find(|c: char| c.is_ascii_digit()).filter(|_| short.len() <= 4 * MAX_CHARACTERS)
+    while let Some(start) = rest
+        .find(|c: char| c.is_ascii_digit())
+        .filter(|_| short.len() <= 4 * MAX_CHARACTERS)
     {
         let digits = rest[start..].bytes().take_while(u8::is_ascii_digit).count();
         let is_hash = digits >= MIN_HASH_DIGITS;
@@ -33,21 +38,31 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
     fit_debug_text(short + rest, MAX_CHARACTERS)
 }
 
-/// Omits nested values first, because the last fields of a message matter as much as the first ones.
+/// Omits nested values first, because the last fields of a message matter as much as the first
+/// ones.
 pub(super) fn fit_debug_text(mut text: String, max_characters: usize) -> String {
-    let find_excess =
-        |text: &str| (text.len() > max_characters).then(|| text.char_indices().nth(max_characters)).flatten();
+    let find_excess = |text: &str| {
+        (text.len() > max_characters)
+            .then(|| text.char_indices().nth(max_characters))
+            .flatten()
+    };
     if find_excess(&text).is_none() {
         return text;
     }
-    let outer_depth = text.split('{').next().map_or(0, |wrappers| wrappers.matches('(').count()) + 1;
+    let outer_depth = text
+        .split('{')
+        .next()
+        .map_or(0, |wrappers| wrappers.matches('(').count())
+        + 1;
     for depth in (outer_depth..outer_depth + 5).rev() {
         text = omit_nested_values(&text, depth);
         if find_excess(&text).is_none() {
             break;
         }
     }
-    find_excess(&text).map(|(end, _)| format!("{}…", &text[..end])).unwrap_or(text)
+    find_excess(&text)
+        .map(|(end, _)| format!("{}…", &text[..end]))
+        .unwrap_or(text)
 }
 
 fn omit_nested_values(text: &str, max_depth: usize) -> String {
@@ -67,8 +82,13 @@ fn omit_nested_values(text: &str, max_depth: usize) -> String {
 pub(super) fn escape_control_characters(text: &str) -> String {
     let is_special = |c: char| c.is_control() || ['\u{2028}', '\u{2029}'].contains(&c);
     let mut escaped = String::with_capacity(text.len());
-    text.chars()
-        .for_each(|c| if is_special(c) { escaped.extend(c.escape_default()) } else { escaped.push(c) });
+    text.chars().for_each(|c| {
+        if is_special(c) {
+            escaped.extend(c.escape_default())
+        } else {
+            escaped.push(c)
+        }
+    });
     escaped
 }
 
@@ -78,7 +98,8 @@ mod tests {
 
     #[test]
     fn first_word_is_found_inside_wrappers() {
-        let words = ["Second(First(Vote { term: 7 }))", "First(5)", "17"].map(shorten_to_first_word);
+        let words =
+            ["Second(First(Vote { term: 7 }))", "First(5)", "17"].map(shorten_to_first_word);
         assert_eq!(words, [Some("Vote"), Some("First"), None]);
     }
 
@@ -90,6 +111,9 @@ mod tests {
         );
         assert_eq!(shorten_debug_text(&"é".repeat(601)), "é".repeat(600) + "…");
         let append = "First(Append { entries: [Entry { term: 1 }, Entry { term: 2 }], commit: 7 })";
-        assert_eq!(fit_debug_text(append.to_owned(), 50), "First(Append { entries: […], commit: 7 })");
+        assert_eq!(
+            fit_debug_text(append.to_owned(), 50),
+            "First(Append { entries: […], commit: 7 })"
+        );
     }
 }

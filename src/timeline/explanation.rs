@@ -1,4 +1,5 @@
-//! Explains a failure in sentences, and collects the operations, messages and times that the page highlights.
+//! Explains a failure in sentences, and collects the operations, messages and times that the page
+//! highlights.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,16 +48,35 @@ pub(super) enum Subject {
 impl<'a> Explanation<'a> {
     pub(super) fn of_history(recording: &'a Recording, operations: &'a Operations) -> Self {
         let (sentences, contradicting, messages, times) = Default::default();
-        let mut explanation =
-            Explanation { recording, operations, sentences, contradicting, messages, times, failed_at: None };
-        operations.violation.iter().for_each(|violation| explanation.explain_contradiction(violation));
+        let mut explanation = Explanation {
+            recording,
+            operations,
+            sentences,
+            contradicting,
+            messages,
+            times,
+            failed_at: None,
+        };
+        operations
+            .violation
+            .iter()
+            .for_each(|violation| explanation.explain_contradiction(violation));
         explanation
     }
 
-    pub(super) fn of_run(recording: &'a Recording, operations: &'a Operations, outcome: &Outcome) -> Self {
+    pub(super) fn of_run(
+        recording: &'a Recording,
+        operations: &'a Operations,
+        outcome: &Outcome,
+    ) -> Self {
         let mut explanation = Explanation::of_history(recording, operations);
-        let Some(check) = outcome.violation() else { return explanation };
-        let violating = recording.violations.iter().find(|(name, _)| *name == check.name);
+        let Some(check) = outcome.violation() else {
+            return explanation;
+        };
+        let violating = recording
+            .violations
+            .iter()
+            .find(|(name, _)| *name == check.name);
         if operations.violation.is_none() {
             let at = check.at.filter(|_| check.name != LIVENESS);
             explanation.failed_at = Some(at.unwrap_or(recording.period.end));
@@ -77,15 +97,20 @@ impl<'a> Explanation<'a> {
         }
         explanation.list_faults();
         if recording.is_nondeterministic {
-            let text =
-                "The protocol is not deterministic, so these events come from a different run of the seed.";
+            let text = "The protocol is not deterministic, so these events come from a different \
+                 run of the seed.";
             explanation.add(0, text.to_owned(), None);
         }
         explanation
     }
 
     pub(super) fn format_lines(&self) -> Vec<String> {
-        let format = |Sentence { depth, number, text, .. }: &Sentence| {
+        let format = |Sentence {
+                          depth,
+                          number,
+                          text,
+                          ..
+                      }: &Sentence| {
             let number = number.map_or(String::new(), |number| format!("{number}. "));
             format!("{}{number}{text}", "  ".repeat(*depth))
         };
@@ -104,56 +129,99 @@ impl<'a> Explanation<'a> {
             // Faults long before the first cause would take the room of the causes.
             Some(Subject::Fault(index)) => {
                 let period = &recording.faults[index].period;
-                let first = self.times.first().copied().filter(|_| recording.faults.len() > MAX_FAULTS);
-                let times =
-                    [period.start, period.end].into_iter().filter(|time| Some(*time) <= self.failed_at);
-                self.times.extend(times.filter(|_| first.is_none_or(|first| period.end >= first)));
+                let first = self
+                    .times
+                    .first()
+                    .copied()
+                    .filter(|_| recording.faults.len() > MAX_FAULTS);
+                let times = [period.start, period.end]
+                    .into_iter()
+                    .filter(|time| Some(*time) <= self.failed_at);
+                self.times
+                    .extend(times.filter(|_| first.is_none_or(|first| period.end >= first)));
             }
             None => {}
         }
         text = escape_control_characters(&text);
-        self.sentences.push(Sentence { depth, number: None, text, subject });
+        self.sentences.push(Sentence {
+            depth,
+            number: None,
+            text,
+            subject,
+        });
     }
 
     fn add_claim(&mut self, check: &CheckResult) {
         let mut claim = remove_time_prefix(check);
         if check.name == LIVENESS {
             // Further lines describe each node, as the explanation does.
-            claim = claim.lines().next().unwrap_or_default().trim_end_matches('.');
+            claim = claim
+                .lines()
+                .next()
+                .unwrap_or_default()
+                .trim_end_matches('.');
         }
         self.add(0, format!("`{}` is violated: {claim}.", check.name), None);
     }
 
     fn add_numbered(&mut self, text: String, subject: Subject) {
-        let number = self.sentences.iter().filter(|sentence| sentence.number.is_some()).count() + 1;
+        let number = self
+            .sentences
+            .iter()
+            .filter(|sentence| sentence.number.is_some())
+            .count()
+            + 1;
         self.add(1, text, Some(subject));
-        self.sentences.last_mut().into_iter().for_each(|sentence| sentence.number = Some(number));
+        self.sentences
+            .last_mut()
+            .into_iter()
+            .for_each(|sentence| sentence.number = Some(number));
     }
 
     fn highlight_message(&mut self, index: usize) {
         let Message { sent, ended, .. } = self.recording.messages[index];
         self.messages.insert(index);
-        self.times.extend([sent, ended.min(self.recording.period.end)]);
+        self.times
+            .extend([sent, ended.min(self.recording.period.end)]);
     }
 
     fn explain_contradiction(&mut self, violation: &HistoryViolation) {
-        let HistoryViolation { check, sources, impossible, writer, is_minimal, reason } = violation;
+        let HistoryViolation {
+            check,
+            sources,
+            impossible,
+            writer,
+            is_minimal,
+            reason,
+        } = violation;
         let operations = self.operations;
-        let Some(last) = operations.find_by_source(*impossible) else { return };
-        let all: Vec<usize> =
-            sources.iter().filter_map(|&source| operations.find_by_source(source)).collect();
-        let on_key = operations.list[last].key.as_ref().map_or(String::new(), |key| format!(" on key {key}"));
+        let Some(last) = operations.find_by_source(*impossible) else {
+            return;
+        };
+        let all: Vec<usize> = sources
+            .iter()
+            .filter_map(|&source| operations.find_by_source(source))
+            .collect();
+        let on_key = operations.list[last]
+            .key
+            .as_ref()
+            .map_or(String::new(), |key| format!(" on key {key}"));
         let claim = match (is_minimal, all.len()) {
             (None, _) => reason.clone().unwrap_or_default(),
             (_, 1) => format!("no order of the operations{on_key} explains this result"),
             (_, count) => {
-                format!("{count} operations{on_key} contradict each other, whatever the other operations did")
+                format!(
+                    "{count} operations{on_key} contradict each other, whatever the other \
+                     operations did"
+                )
             }
         };
         self.add(0, format!("`{check}` is violated: {claim}."), None);
-        // Three operations show an overwritten value. Fewer or many more need the reason of the checker.
-        if let Some(reason) =
-            reason.as_ref().filter(|_| is_minimal.is_some() && !(3..=MAX_OPERATIONS).contains(&all.len()))
+        // Three operations show an overwritten value. Fewer or many more need the reason of the
+        // checker.
+        if let Some(reason) = reason
+            .as_ref()
+            .filter(|_| is_minimal.is_some() && !(3..=MAX_OPERATIONS).contains(&all.len()))
         {
             self.add(
                 0,
@@ -162,17 +230,35 @@ impl<'a> Explanation<'a> {
             );
         }
         if *is_minimal == Some(false) {
-            self.add(0, "Fewer operations may be enough: the search reached its limit.".to_owned(), None);
+            self.add(
+                0,
+                "Fewer operations may be enough: the search reached its limit.".to_owned(),
+                None,
+            );
         }
         if all.len() > MAX_OPERATIONS {
-            self.add(0, format!("These are the last {MAX_OPERATIONS} of the operations:"), None);
+            self.add(
+                0,
+                format!("These are the last {MAX_OPERATIONS} of the operations:"),
+                None,
+            );
         }
         let others: Vec<usize> = all.iter().copied().filter(|&index| index != last).collect();
-        let mut listed = [&others[others.len().saturating_sub(MAX_OPERATIONS - 1)..], &[last]].concat();
+        let mut listed = [
+            &others[others.len().saturating_sub(MAX_OPERATIONS - 1)..],
+            &[last],
+        ]
+        .concat();
         listed.sort_unstable();
-        listed.into_iter().for_each(|index| self.explain_operation(index, index == last));
+        listed
+            .into_iter()
+            .for_each(|index| self.explain_operation(index, index == last));
         if let Some(writer) = writer.and_then(|writer| operations.find_by_source(writer)) {
-            self.add(0, "The impossible value comes from this operation:".to_owned(), None);
+            self.add(
+                0,
+                "The impossible value comes from this operation:".to_owned(),
+                None,
+            );
             self.explain_operation(writer, false);
         }
         (self.contradicting, self.failed_at) = (all, operations.list[last].end);
@@ -181,17 +267,35 @@ impl<'a> Explanation<'a> {
     fn explain_operation(&mut self, index: usize, is_impossible: bool) {
         let (recording, operation) = (self.recording, &self.operations.list[index]);
         let PlacedOperation { label, origin, .. } = operation;
-        let (lane, period) = (&recording.lane_names[operation.lane], self.describe_period(operation));
-        let actor = if recording.nodes == 0 { String::new() } else { format!(" by {lane}") };
-        let note = if is_impossible { " This result is impossible." } else { "" };
-        self.add_numbered(format!("`{label}`{actor}{period} ({origin}).{note}"), Subject::Operation(index));
+        let (lane, period) = (
+            &recording.lane_names[operation.lane],
+            self.describe_period(operation),
+        );
+        let actor = if recording.nodes == 0 {
+            String::new()
+        } else {
+            format!(" by {lane}")
+        };
+        let note = if is_impossible {
+            " This result is impossible."
+        } else {
+            ""
+        };
+        self.add_numbered(
+            format!("`{label}`{actor}{period} ({origin}).{note}"),
+            Subject::Operation(index),
+        );
         let requests = recording.list_requests(operation);
         if requests.len() > 1 {
             self.explain_requests(&requests, true);
         }
-        requests.last().into_iter().for_each(|&request| self.highlight_message(request));
-        let Some((index, response)) =
-            operation.return_step.and_then(|step| recording.find_received_message(step))
+        requests
+            .last()
+            .into_iter()
+            .for_each(|&request| self.highlight_message(request));
+        let Some((index, response)) = operation
+            .return_step
+            .and_then(|step| recording.find_received_message(step))
         else {
             return;
         };
@@ -199,14 +303,35 @@ impl<'a> Explanation<'a> {
         let role = recording
             .find_role(response.from, at)
             .map_or(String::new(), |role| format!(" as {}", describe_role(role)));
-        let text = format!("{node} answered {} at {}{role}.", quote(&response.text), format_time(at));
+        let text = format!(
+            "{node} answered {} at {}{role}.",
+            quote(&response.text),
+            format_time(at)
+        );
         self.add(2, text, Some(Subject::Message(index)));
-        let Some(origin) = response.origin else { return };
-        self.explain_state(response.from, origin.released_in, operation.key_value.as_ref());
+        let Some(origin) = response.origin else {
+            return;
+        };
+        self.explain_state(
+            response.from,
+            origin.released_in,
+            operation.key_value.as_ref(),
+        );
         let chain = recording.find_causal_chain(origin.created_in, self.operations);
-        let is_local = chain.iter().all(|&step| recording.steps[step].kind != "message");
-        if is_impossible && is_local && chain.iter().any(|&step| recording.steps[step].kind == "request") {
-            self.add(2, format!("{node} answered without waiting for a message from another node."), None);
+        let is_local = chain
+            .iter()
+            .all(|&step| recording.steps[step].kind != "message");
+        if is_impossible
+            && is_local
+            && chain
+                .iter()
+                .any(|&step| recording.steps[step].kind == "request")
+        {
+            self.add(
+                2,
+                format!("{node} answered without waiting for a message from another node."),
+                None,
+            );
         } else if is_impossible {
             self.explain_chain(origin.created_in);
         }
@@ -222,7 +347,9 @@ impl<'a> Explanation<'a> {
             true => format!("event {}", time.as_ns()),
             false => format_time(time),
         };
-        let end = operation.end.map_or(String::new(), |end| format!(" to {}", format(end)));
+        let end = operation
+            .end
+            .map_or(String::new(), |end| format!(" to {}", format(end)));
         format!(", from {}{end}{outcome}", format(operation.start))
     }
 
@@ -233,19 +360,31 @@ impl<'a> Explanation<'a> {
         if unanswered.len() > MAX_REQUESTS {
             self.add(
                 2,
-                format!("The client sent {} requests for the operation, among them:", requests.len()),
+                format!(
+                    "The client sent {} requests for the operation, among them:",
+                    requests.len()
+                ),
                 None,
             );
         }
         for &index in &unanswered[unanswered.len().saturating_sub(MAX_REQUESTS)..] {
             let request = &recording.messages[index];
             let (node, at) = (&recording.lane_names[request.to], format_time(request.sent));
-            let response = recording.find_response(index).map(|response| &recording.messages[response]);
+            let response = recording
+                .find_response(index)
+                .map(|response| &recording.messages[response]);
             let result = match (request.delivery, response) {
                 (Delivery::Lost { why }, _) => format!("was lost ({why})"),
                 (Delivery::Pending, _) => "was not handled".to_owned(),
                 (_, None) => "got no response".to_owned(),
-                (_, Some(Message { text, delivery: Delivery::Lost { .. }, .. })) => {
+                (
+                    _,
+                    Some(Message {
+                        text,
+                        delivery: Delivery::Lost { .. },
+                        ..
+                    }),
+                ) => {
                     format!("got the response {}, which was lost", quote(text))
                 }
                 (_, Some(response)) => format!("got the response {}", quote(&response.text)),
@@ -262,8 +401,14 @@ impl<'a> Explanation<'a> {
         let recording = self.recording;
         let node = &recording.lane_names[lane];
         let latest = recording.find_latest_observations(lane, step, key);
-        if let Some(last) = latest.last().map(|observation| observation.origin.released_in) {
-            let texts: Vec<String> = latest.iter().map(|observation| quote(&observation.text)).collect();
+        if let Some(last) = latest
+            .last()
+            .map(|observation| observation.origin.released_in)
+        {
+            let texts: Vec<String> = latest
+                .iter()
+                .map(|observation| quote(&observation.text))
+                .collect();
             let at = format_time(recording.steps[last].time);
             self.add(
                 2,
@@ -274,10 +419,18 @@ impl<'a> Explanation<'a> {
         if let Some(leader) = recording.find_newer_leader(lane, recording.steps[step].time) {
             let (other, since) = (&recording.lane_names[leader.lane], leader.period.start);
             let is_election = |step: &Step| step.lane == leader.lane && step.time == since;
-            let subject = recording.steps.iter().position(is_election).map(Subject::Step);
+            let subject = recording
+                .steps
+                .iter()
+                .position(is_election)
+                .map(Subject::Step);
             self.add(
                 2,
-                format!("{other} had become {} at {}.", describe_role(leader), format_time(since)),
+                format!(
+                    "{other} had become {} at {}.",
+                    describe_role(leader),
+                    format_time(since)
+                ),
                 subject,
             );
         }
@@ -293,14 +446,24 @@ impl<'a> Explanation<'a> {
         for step in steps {
             let Step { time, lane, .. } = &recording.steps[step];
             let (node, at) = (&recording.lane_names[*lane], format_time(*time));
-            let called = self.operations.find_called_in(step).filter(|_| step != last);
+            let called = self
+                .operations
+                .find_called_in(step)
+                .filter(|_| step != last);
             let (text, subject) = match (called, recording.find_received_message(step)) {
-                (Some(operation), _) => (format!("{node} called `{}`", operation.call), Subject::Step(step)),
+                (Some(operation), _) => (
+                    format!("{node} called `{}`", operation.call),
+                    Subject::Step(step),
+                ),
                 (None, Some((index, message))) => {
                     let from = &recording.lane_names[message.from];
                     let sent = format_time(message.sent);
                     let is_late = message.ended.since(message.sent) > self.estimate_long_latency();
-                    let sent = if is_late { format!(", sent at {sent}") } else { String::new() };
+                    let sent = if is_late {
+                        format!(", sent at {sent}")
+                    } else {
+                        String::new()
+                    };
                     (
                         format!("{node} received {} from {from}{sent}", quote(&message.text)),
                         Subject::Message(index),
@@ -317,17 +480,27 @@ impl<'a> Explanation<'a> {
         let messages = &self.recording.messages;
         let sample = messages.iter().step_by(messages.len() / 200 + 1);
         let handled = sample.filter(|message| matches!(message.delivery, Delivery::Handled { .. }));
-        let mut latencies: Vec<_> = handled.map(|message| message.ended.since(message.sent)).collect();
+        let mut latencies: Vec<_> = handled
+            .map(|message| message.ended.since(message.sent))
+            .collect();
         latencies.sort_unstable();
-        latencies.get(latencies.len() / 2).map_or(SimDuration::ZERO, |median| *median * 4)
+        latencies
+            .get(latencies.len() / 2)
+            .map_or(SimDuration::ZERO, |median| *median * 4)
     }
 
     fn explain_clash(&mut self, check: &CheckResult, violating: usize) {
         let recording = self.recording;
         self.add_claim(check);
 
-        let earlier = recording.clashes.iter().filter(|&&index| index < violating).map(|&index| (index, ""));
-        for (index, note) in earlier.chain([(violating, " This observation violates the invariant.")]) {
+        let earlier = recording
+            .clashes
+            .iter()
+            .filter(|&&index| index < violating)
+            .map(|&index| (index, ""));
+        for (index, note) in
+            earlier.chain([(violating, " This observation violates the invariant.")])
+        {
             let observation = &recording.observations[index];
             let step = observation.origin.released_in;
             let Step { time, lane, .. } = recording.steps[step];
@@ -342,9 +515,20 @@ impl<'a> Explanation<'a> {
 
     fn explain_panic(&mut self, check: &CheckResult) {
         let recording = self.recording;
-        self.add(0, format!("The run panicked: {}.", remove_time_prefix(check)), None);
+        self.add(
+            0,
+            format!("The run panicked: {}.", remove_time_prefix(check)),
+            None,
+        );
         // A panic without a time occurred while the history was checked.
-        let Some(last) = recording.steps.len().checked_sub(1).filter(|_| check.at.is_some()) else { return };
+        let Some(last) = recording
+            .steps
+            .len()
+            .checked_sub(1)
+            .filter(|_| check.at.is_some())
+        else {
+            return;
+        };
         let Step { time, lane, .. } = recording.steps[last];
         let role = recording
             .find_role(lane, time)
@@ -359,7 +543,8 @@ impl<'a> Explanation<'a> {
         self.explain_chain(last);
     }
 
-    /// Checks such as liveness and convergence fail because of missing events, so no step is the cause.
+    /// Checks such as liveness and convergence fail because of missing events, so no step is the
+    /// cause.
     fn explain_final_state(&mut self, check: &CheckResult) {
         let (recording, operations) = (self.recording, &self.operations.list);
         self.add_claim(check);
@@ -367,12 +552,17 @@ impl<'a> Explanation<'a> {
         if check.name == LIVENESS {
             let is_unanswered = |index: &usize| operations[*index].outcome == Completion::Info;
             let unanswered = || (0..operations.len()).filter(is_unanswered);
-            let timed_out = unanswered()
-                .rfind(|&index| operations[index].end.is_some_and(|end| end < recording.period.end));
+            let timed_out = unanswered().rfind(|&index| {
+                operations[index]
+                    .end
+                    .is_some_and(|end| end < recording.period.end)
+            });
             if let Some(index) = timed_out.or_else(|| unanswered().next()) {
                 let operation = &operations[index];
-                let (client, period) =
-                    (&recording.lane_names[operation.lane], self.describe_period(operation));
+                let (client, period) = (
+                    &recording.lane_names[operation.lane],
+                    self.describe_period(operation),
+                );
                 self.add_numbered(
                     format!("`{}` by {client}{period}.", operation.label),
                     Subject::Operation(index),
@@ -381,25 +571,49 @@ impl<'a> Explanation<'a> {
                 since = operation.start;
             }
         }
-        (0..recording.nodes.min(MAX_NODES)).for_each(|lane| self.explain_final_state_of_node(lane, since));
+        (0..recording.nodes.min(MAX_NODES))
+            .for_each(|lane| self.explain_final_state_of_node(lane, since));
     }
 
     fn explain_final_state_of_node(&mut self, lane: usize, since: SimTime) {
         let recording = self.recording;
         let at = self.failed_at.unwrap_or(recording.period.end);
-        let Some(last) = recording.steps.iter().rposition(|step| step.lane == lane && step.time <= at) else {
+        let Some(last) = recording
+            .steps
+            .iter()
+            .rposition(|step| step.lane == lane && step.time <= at)
+        else {
             return;
         };
-        let describe =
-            |role: &RolePeriod| format!("{}, since {}", describe_role(role), format_time(role.period.start));
+        let describe = |role: &RolePeriod| {
+            format!(
+                "{}, since {}",
+                describe_role(role),
+                format_time(role.period.start)
+            )
+        };
         let role = recording.find_role(lane, at).map(describe);
-        let status = if recording.steps[last].kind == "crash" { Some("crashed".to_owned()) } else { role };
-        let (node, status) = (&recording.lane_names[lane], status.unwrap_or_else(|| "running".to_owned()));
+        let status = if recording.steps[last].kind == "crash" {
+            Some("crashed".to_owned())
+        } else {
+            role
+        };
+        let (node, status) = (
+            &recording.lane_names[lane],
+            status.unwrap_or_else(|| "running".to_owned()),
+        );
         self.add(1, format!("At the end, {node} is {status}."), None);
         if let Some(observation) = recording.find_latest_observations(lane, last, None).last() {
             let step = observation.origin.released_in;
-            let (text, time) = (quote(&observation.text), format_time(recording.steps[step].time));
-            self.add(2, format!("{node} had last reported {text}, at {time}."), Some(Subject::Step(step)));
+            let (text, time) = (
+                quote(&observation.text),
+                format_time(recording.steps[step].time),
+            );
+            self.add(
+                2,
+                format!("{node} had last reported {text}, at {time}."),
+                Some(Subject::Step(step)),
+            );
         }
         if recording.steps[last].kind == "crash" {
             return;
@@ -407,25 +621,40 @@ impl<'a> Explanation<'a> {
         // Maps each kind of message to the number of sent messages, and to the last one.
         let mut kinds: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for (index, message) in recording.messages.iter().enumerate() {
-            if message.from == lane && message.request.is_none() && (since..=at).contains(&message.sent) {
+            if message.from == lane
+                && message.request.is_none()
+                && (since..=at).contains(&message.sent)
+            {
                 let entry = kinds.entry(&message.kind).or_default();
                 *entry = (entry.0 + 1, index);
             }
         }
-        let counts: Vec<String> =
-            kinds.iter().map(|(kind, (count, _))| format!("{count} `{kind}`")).collect();
-        let counts = if counts.is_empty() { "no message".to_owned() } else { counts.join(", ") };
+        let counts: Vec<String> = kinds
+            .iter()
+            .map(|(kind, (count, _))| format!("{count} `{kind}`"))
+            .collect();
+        let counts = if counts.is_empty() {
+            "no message".to_owned()
+        } else {
+            counts.join(", ")
+        };
         let last = kinds.values().map(|(_, last)| *last).max();
         let quoted = last.map_or(String::new(), |last| {
             format!(" The last was {}.", quote(&recording.messages[last].text))
         });
-        let text = format!("Since {}, {node} has sent {counts} to other nodes.{quoted}", format_time(since));
+        let text = format!(
+            "Since {}, {node} has sent {counts} to other nodes.{quoted}",
+            format_time(since)
+        );
         self.add(2, text, last.map(Subject::Message));
     }
 
     /// Prefers faults that are active at the failure, and then the latest ones.
     fn list_faults(&mut self) {
-        let (faults, at) = (&self.recording.faults, self.failed_at.unwrap_or(SimTime::MAX));
+        let (faults, at) = (
+            &self.recording.faults,
+            self.failed_at.unwrap_or(SimTime::MAX),
+        );
         let count = faults.partition_point(|fault| fault.period.start <= at);
         let mut listed: Vec<usize> = (0..count).collect();
         listed.sort_by_key(|&index| faults[index].period.end.min(at));
@@ -451,7 +680,13 @@ impl<'a> Explanation<'a> {
 }
 
 fn describe_local_step(recording: &Recording, step: usize) -> String {
-    let Step { lane, kind, text, is_restart, .. } = &recording.steps[step];
+    let Step {
+        lane,
+        kind,
+        text,
+        is_restart,
+        ..
+    } = &recording.steps[step];
     let node = &recording.lane_names[*lane];
     match *kind {
         "timer" if *lane >= recording.nodes => format!("a timer of {node} fired"),
@@ -466,21 +701,35 @@ fn describe_local_step(recording: &Recording, step: usize) -> String {
 
 fn describe_role(period: &RolePeriod) -> String {
     let role = period.name_role();
-    if period.term.is_empty() { role.to_owned() } else { format!("{role} in {}", period.term) }
+    if period.term.is_empty() {
+        role.to_owned()
+    } else {
+        format!("{role} in {}", period.term)
+    }
 }
 
 fn remove_time_prefix(check: &CheckResult) -> &str {
     let detail = check.detail.as_deref().unwrap_or("no detail");
-    let rest = check.at.and_then(|at| detail.strip_prefix(&format!("at {at}")));
-    rest.map_or(detail, |rest| rest.trim_start_matches([':', ',', ' '])).trim_end_matches('.')
+    let rest = check
+        .at
+        .and_then(|at| detail.strip_prefix(&format!("at {at}")));
+    rest.map_or(detail, |rest| rest.trim_start_matches([':', ',', ' ']))
+        .trim_end_matches('.')
 }
 
 fn quote(text: &str) -> String {
-    format!("`{}`", fit_debug_text(text.to_owned(), MAX_QUOTED_CHARACTERS))
+    format!(
+        "`{}`",
+        fit_debug_text(text.to_owned(), MAX_QUOTED_CHARACTERS)
+    )
 }
 
 /// Rounds down to microseconds, so that `replay --from` with this time prints the event.
 pub(super) fn format_time(time: SimTime) -> String {
-    let text = format!("{}.{:06}", time.as_ns() / 1_000_000_000, time.as_ns() % 1_000_000_000 / 1_000);
+    let text = format!(
+        "{}.{:06}",
+        time.as_ns() / 1_000_000_000,
+        time.as_ns() % 1_000_000_000 / 1_000
+    );
     format!("{}s", text.trim_end_matches('0').trim_end_matches('.'))
 }

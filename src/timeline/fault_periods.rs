@@ -21,27 +21,51 @@ impl FaultPeriodRecorder {
     pub(super) fn record(&mut self, now: SimTime, detail: RunDetail<'_>) {
         match detail {
             RunDetail::Crashed { node, writes_lost } => {
-                self.end(now, |fault| fault.kind == "pause" && fault.lanes == [node.index()]);
+                self.end(now, |fault| {
+                    fault.kind == "pause" && fault.lanes == [node.index()]
+                });
                 let lost = match writes_lost {
                     0 => String::new(),
                     1 => ", which lost 1 unsynced write".to_owned(),
                     count => format!(", which lost {count} unsynced writes"),
                 };
-                self.begin("crash", now, None, &[node], format!("crash of {node}{lost}"));
+                self.begin(
+                    "crash",
+                    now,
+                    None,
+                    &[node],
+                    format!("crash of {node}{lost}"),
+                );
             }
             RunDetail::Started { node } => {
-                self.end(now, |fault| fault.kind == "crash" && fault.lanes == [node.index()]);
+                self.end(now, |fault| {
+                    fault.kind == "crash" && fault.lanes == [node.index()]
+                });
             }
             RunDetail::Paused { node, lasts } => {
-                self.begin("pause", now, Some(lasts), &[node], format!("pause of {node}"));
+                self.begin(
+                    "pause",
+                    now,
+                    Some(lasts),
+                    &[node],
+                    format!("pause of {node}"),
+                );
             }
-            RunDetail::FaultBegan { action, targets, lasts } => self.on_fault(now, action, targets, lasts),
+            RunDetail::FaultBegan {
+                action,
+                targets,
+                lasts,
+            } => self.on_fault(now, action, targets, lasts),
             RunDetail::FaultEnded { action, targets } => {
                 let text = describe_action(action, targets);
                 self.end(now, |fault| fault.text == text);
             }
-            RunDetail::MessageFault { link, kind, effect } => self.on_message_fault(now, link, kind, effect),
-            RunDetail::FaultsCleared => self.end(now, |fault| !["crash", "partition"].contains(&fault.kind)),
+            RunDetail::MessageFault { link, kind, effect } => {
+                self.on_message_fault(now, link, kind, effect)
+            }
+            RunDetail::FaultsCleared => {
+                self.end(now, |fault| !["crash", "partition"].contains(&fault.kind))
+            }
             RunDetail::Unreachable(unreachable) if unreachable != self.unreachable => {
                 self.end(now, |fault| fault.kind == "partition");
                 self.unreachable = unreachable.to_vec();
@@ -62,7 +86,9 @@ impl FaultPeriodRecorder {
                 is_partition(&fault).then(|| periods.iter_mut().rfind(|other| is_partition(other)));
             match previous {
                 Some(_) if fault.period.is_empty() => {}
-                Some(Some(same)) if same.period.end == fault.period.start && same.text == fault.text => {
+                Some(Some(same))
+                    if same.period.end == fault.period.start && same.text == fault.text =>
+                {
                     same.period.end = fault.period.end;
                 }
                 _ => periods.push(fault),
@@ -71,7 +97,13 @@ impl FaultPeriodRecorder {
         periods
     }
 
-    fn on_fault(&mut self, now: SimTime, action: &Action, targets: &[NodeId], lasts: Option<SimDuration>) {
+    fn on_fault(
+        &mut self,
+        now: SimTime,
+        action: &Action,
+        targets: &[NodeId],
+        lasts: Option<SimDuration>,
+    ) {
         use Action::*;
         let lasts = match action {
             // Other details report the effects of these faults.
@@ -84,17 +116,32 @@ impl FaultPeriodRecorder {
             | Messages(_)
             | TargetedMessages(_)
             | Heal => return,
-            Clock { change: ClockChange::Ahead(_) | ClockChange::Back(_), .. } | Replace(_) => {
-                Some(SimDuration::ZERO)
+            Clock {
+                change: ClockChange::Ahead(_) | ClockChange::Back(_),
+                ..
             }
+            | Replace(_) => Some(SimDuration::ZERO),
             Links { .. } | Clock { .. } => lasts,
             _ => lasts.or(Some(SimDuration::ZERO)),
         };
-        self.begin(action.kind(), now, lasts, targets, describe_action(action, targets));
+        self.begin(
+            action.kind(),
+            now,
+            lasts,
+            targets,
+            describe_action(action, targets),
+        );
     }
 
-    /// A fault can affect hundreds of messages in a row, so equal effects in quick succession share a period.
-    fn on_message_fault(&mut self, now: SimTime, link: LinkId, message: &str, effect: MessageEffect) {
+    /// A fault can affect hundreds of messages in a row, so equal effects in quick succession share
+    /// a period.
+    fn on_message_fault(
+        &mut self,
+        now: SimTime,
+        link: LinkId,
+        message: &str,
+        effect: MessageEffect,
+    ) {
         let message = format!("{message} from {} to {}", link.from, link.to);
         let (kind, text) = match effect {
             MessageEffect::Drop => ("drop", format!("loss of {message}")),
@@ -102,7 +149,9 @@ impl FaultPeriodRecorder {
             MessageEffect::Duplicate => ("duplicate", format!("duplication of {message}")),
         };
         let mut recent = self.periods.iter_mut().rev().take(MAX_MERGED_LINKS);
-        match recent.find(|fault| fault.text == text && now.since(fault.period.end) <= MAX_MERGED_GAP) {
+        match recent
+            .find(|fault| fault.text == text && now.since(fault.period.end) <= MAX_MERGED_GAP)
+        {
             Some(earlier) => earlier.period.end = now,
             None => self.begin(kind, now, Some(SimDuration::ZERO), &[], text),
         }
@@ -138,12 +187,20 @@ impl FaultPeriodRecorder {
 }
 
 fn describe_action(action: &Action, targets: &[NodeId]) -> String {
-    if targets.is_empty() { action.to_string() } else { format!("{action} on {}", list_nodes(targets)) }
+    if targets.is_empty() {
+        action.to_string()
+    } else {
+        format!("{action} on {}", list_nodes(targets))
+    }
 }
 
-/// Returns the nodes that reach fewer nodes than the best connected node does, or else all affected nodes.
+/// Returns the nodes that reach fewer nodes than the best connected node does, or else all affected
+/// nodes.
 fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, String)> {
-    let (min, max) = (unreachable.iter().map(Vec::len).min()?, unreachable.iter().map(Vec::len).max()?);
+    let (min, max) = (
+        unreachable.iter().map(Vec::len).min()?,
+        unreachable.iter().map(Vec::len).max()?,
+    );
     let mut groups: Vec<(Vec<NodeId>, &Vec<NodeId>)> = Vec::new();
     for (node, peers) in (0..).map(NodeId).zip(unreachable) {
         match groups.iter_mut().find(|(_, other)| *other == peers) {
@@ -153,9 +210,16 @@ fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, Strin
         }
     }
     let describe = |(nodes, peers): &(Vec<NodeId>, &Vec<NodeId>)| {
-        let is_mutual =
-            peers.iter().all(|peer| nodes.iter().all(|node| unreachable[peer.index()].contains(node)));
-        let verb = if is_mutual { "cut off from" } else { "cannot send to" };
+        let is_mutual = peers.iter().all(|peer| {
+            nodes
+                .iter()
+                .all(|node| unreachable[peer.index()].contains(node))
+        });
+        let verb = if is_mutual {
+            "cut off from"
+        } else {
+            "cannot send to"
+        };
         format!("{} {verb} {}", list_nodes(nodes), list_nodes(peers))
     };
     let parts: Vec<String> = groups.iter().take(MAX_LISTED_NODES).map(describe).collect();
@@ -164,7 +228,11 @@ fn describe_partition(unreachable: &[Vec<NodeId>]) -> Option<(Vec<NodeId>, Strin
 }
 
 fn list_nodes(nodes: &[NodeId]) -> String {
-    let listed: Vec<String> = nodes.iter().take(MAX_LISTED_NODES).map(NodeId::to_string).collect();
+    let listed: Vec<String> = nodes
+        .iter()
+        .take(MAX_LISTED_NODES)
+        .map(NodeId::to_string)
+        .collect();
     match nodes.len() - listed.len() {
         0 => listed.join(", "),
         more => format!("{} and {more} more", listed.join(", ")),
@@ -179,11 +247,21 @@ mod tests {
     fn partition_is_described_from_its_smaller_side() {
         let describe = |unreachable: &[&[u32]]| {
             let nodes = |nodes: &&[u32]| nodes.iter().copied().map(NodeId).collect();
-            describe_partition(&unreachable.iter().map(nodes).collect::<Vec<_>>()).map(|(_, text)| text)
+            describe_partition(&unreachable.iter().map(nodes).collect::<Vec<_>>())
+                .map(|(_, text)| text)
         };
         assert_eq!(describe(&[&[], &[], &[]]), None);
-        assert_eq!(describe(&[&[1], &[0, 2], &[1]]).unwrap(), "partition: n1 cut off from n0, n2");
-        assert_eq!(describe(&[&[1], &[], &[]]).unwrap(), "partition: n0 cannot send to n1");
-        assert_eq!(describe(&[&[1], &[0]]).unwrap(), "partition: n0 cut off from n1; n1 cut off from n0");
+        assert_eq!(
+            describe(&[&[1], &[0, 2], &[1]]).unwrap(),
+            "partition: n1 cut off from n0, n2"
+        );
+        assert_eq!(
+            describe(&[&[1], &[], &[]]).unwrap(),
+            "partition: n0 cannot send to n1"
+        );
+        assert_eq!(
+            describe(&[&[1], &[0]]).unwrap(),
+            "partition: n0 cut off from n1; n1 cut off from n0"
+        );
     }
 }

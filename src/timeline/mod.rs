@@ -1,6 +1,7 @@
 //! Explains a failure in sentences, and draws a run or a history as a web page.
 //!
-//! Runs are deterministic, so a [`Timeline`] repeats a finished run to record it. Other runs pay nothing for it.
+//! Runs are deterministic, so a [`Timeline`] repeats a finished run to record it. Other runs pay
+//! nothing for it.
 //!
 //! ```
 //! use atropos::timeline::{PageNotes, Timeline};
@@ -44,7 +45,8 @@ use recording::Recording;
 /// A timeline contains at most this number of consecutive events of a run.
 pub const MAX_EVENTS: u64 = 500_000;
 
-/// An obsolete timer before a fork or a check of the recovery gets an event number, but is not counted.
+/// An obsolete timer before a fork or a check of the recovery gets an event number, but is not
+/// counted.
 const MAX_EMPTY_EVENTS: u64 = 1_000;
 
 /// The events, messages, faults and operations of one run.
@@ -59,7 +61,8 @@ pub struct Timeline {
 pub struct PageNotes {
     /// Each section has a title and sentences.
     pub sections: Vec<(String, Vec<String>)>,
-    /// The share of runs that fail, from 0 to 1, if all random choices after the time are drawn again.
+    /// The share of runs that fail, from 0 to 1, if all random choices after the time are drawn
+    /// again.
     pub failure_share: Vec<(SimTime, f64)>,
 }
 
@@ -71,12 +74,15 @@ impl Timeline {
         seed: Seed,
     ) -> Self {
         let outcome = catch_panic(|| runner(scenario, seed, &mut ()));
-        let outcome = outcome.unwrap_or_else(|_| Outcome { seed, ..Outcome::default() });
+        let outcome = outcome.unwrap_or_else(|_| Outcome {
+            seed,
+            ..Outcome::default()
+        });
         Timeline::record_again(runner, scenario, &outcome, &|| true)
     }
 
-    /// Records the run that had `outcome`. Of a long run, the timeline contains the events around the failure, or
-    /// else the first events. If `may_continue` returns false, the recording ends.
+    /// Records the run that had `outcome`. Of a long run, the timeline contains the events around
+    /// the failure, or else the first events. If `may_continue` returns false, the recording ends.
     pub fn record_again(
         runner: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
         scenario: &Scenario,
@@ -88,9 +94,18 @@ impl Timeline {
         let events = outcome.counters.events + MAX_EMPTY_EVENTS;
         if let Some(violation) = outcome.violation().filter(|_| events > MAX_EVENTS) {
             // The events are only counted, because the window begins after the last event.
-            let count = |at| record(Window { first_event: u64::MAX, period: SimTime::ZERO..at });
-            let at = violation.at.filter(|at| *at < outcome.ended && violation.name != LIVENESS);
-            let last = at.map_or(events, |at| events.min(count(at).last_event + MAX_EVENTS / 10));
+            let count = |at| {
+                record(Window {
+                    first_event: u64::MAX,
+                    period: SimTime::ZERO..at,
+                })
+            };
+            let at = violation
+                .at
+                .filter(|at| *at < outcome.ended && violation.name != LIVENESS);
+            let last = at.map_or(events, |at| {
+                events.min(count(at).last_event + MAX_EVENTS / 10)
+            });
             window.first_event = last.saturating_sub(MAX_EVENTS);
         }
         Timeline::new(record(window), scenario, outcome)
@@ -104,7 +119,10 @@ impl Timeline {
         period: Range<SimTime>,
         may_continue: &dyn Fn() -> bool,
     ) -> Self {
-        let window = Window { first_event: 0, period };
+        let window = Window {
+            first_event: 0,
+            period,
+        };
         Timeline::new(
             RunRecorder::record(&runner, scenario, outcome, window, may_continue),
             scenario,
@@ -114,16 +132,22 @@ impl Timeline {
 
     fn new(mut recording: Recording, scenario: &Scenario, outcome: &Outcome) -> Self {
         let operations = Operations::from_run(&mut recording, outcome);
-        Timeline { recording, operations, description: scenario.description.clone() }
+        Timeline {
+            recording,
+            operations,
+            description: scenario.description.clone(),
+        }
     }
 
     /// Returns the time of the last recorded event if [`MAX_EVENTS`] has ended the recording.
     pub fn find_truncation_time(&self) -> Option<SimTime> {
-        self.recording.is_truncated.then_some(self.recording.period.end)
+        self.recording
+            .is_truncated
+            .then_some(self.recording.period.end)
     }
 
-    /// Explains the first violated check. Each line is a sentence, and details are indented by two or four spaces.
-    /// The list is empty unless the run is invalid.
+    /// Explains the first violated check. Each line is a sentence, and details are indented by two
+    /// or four spaces. The list is empty unless the run is invalid.
     pub fn explain_failure(&self, outcome: &Outcome) -> Vec<String> {
         Explanation::of_run(&self.recording, &self.operations, outcome).format_lines()
     }
@@ -133,18 +157,35 @@ impl Timeline {
         let mut facts = vec![
             outcome.protocol.clone(),
             format!("seed {}", outcome.forked_seed()),
-            format!("{} events in {}", outcome.counters.events, outcome.ended.since(SimTime::ZERO)),
+            format!(
+                "{} events in {}",
+                outcome.counters.events,
+                outcome.ended.since(SimTime::ZERO)
+            ),
             describe_operation_counts(outcome.operations),
         ];
         let Range { start, end } = self.recording.period;
         if self.recording.is_truncated || start > SimTime::ZERO {
             let [start, end] = [start, end].map(explanation::format_time);
-            facts.push(format!("the page is limited to {MAX_EVENTS} events, from {start} to {end}"));
+            facts.push(format!(
+                "the page is limited to {MAX_EVENTS} events, from {start} to {end}"
+            ));
         }
         let description = self.description.as_deref();
-        let heading = Heading { title: &outcome.scenario, verdict: outcome.verdict, description, facts };
+        let heading = Heading {
+            title: &outcome.scenario,
+            verdict: outcome.verdict,
+            description,
+            facts,
+        };
         let explanation = Explanation::of_run(&self.recording, &self.operations, outcome);
-        page::render_page(&heading, &self.recording, &self.operations, &explanation, notes)
+        page::render_page(
+            &heading,
+            &self.recording,
+            &self.operations,
+            &explanation,
+            notes,
+        )
     }
 
     /// Writes the Trace Event Format of Chrome, which Perfetto opens.
@@ -174,16 +215,40 @@ pub(crate) struct CheckedHistory<'a> {
 pub(crate) fn render_history_page(checked: &CheckedHistory) -> String {
     let mut recording = Recording::default();
     let operations = Operations::from_history(&mut recording, checked);
-    let mut facts = vec![checked.model.to_owned(), describe_operation_counts(checked.case.counts)];
+    let mut facts = vec![
+        checked.model.to_owned(),
+        describe_operation_counts(checked.case.counts),
+    ];
     if recording.is_truncated {
-        facts.push(format!("the page is limited to {} operations", operations.list.len()));
+        facts.push(format!(
+            "the page is limited to {} operations",
+            operations.list.len()
+        ));
     }
-    let heading = Heading { title: checked.file, verdict: checked.verdict, description: None, facts };
+    let heading = Heading {
+        title: checked.file,
+        verdict: checked.verdict,
+        description: None,
+        facts,
+    };
     let explanation = Explanation::of_history(&recording, &operations);
-    page::render_page(&heading, &recording, &operations, &explanation, &PageNotes::default())
+    page::render_page(
+        &heading,
+        &recording,
+        &operations,
+        &explanation,
+        &PageNotes::default(),
+    )
 }
 
 fn describe_operation_counts(counts @ OutcomeCounts { ok, fail, info }: OutcomeCounts) -> String {
-    let noun = if counts.total() == 1 { "operation" } else { "operations" };
-    format!("{} {noun} ({ok} ok, {fail} fail, {info} info)", counts.total())
+    let noun = if counts.total() == 1 {
+        "operation"
+    } else {
+        "operations"
+    };
+    format!(
+        "{} {noun} ({ok} ok, {fail} fail, {info} info)",
+        counts.total()
+    )
 }

@@ -1,4 +1,5 @@
-//! Places the operations of a history in lanes, and finds their linearization points and contradictions.
+//! Places the operations of a history in lanes, and finds their linearization points and
+//! contradictions.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ use crate::history::{Completion, Function, History, HistoryOperation, Value, sho
 use crate::run::{LINEARIZABILITY, Outcome};
 use crate::scenario::Scenario;
 
-/// The page of a history file has at most this number of operations, and those that contradict each other.
+/// The page of a history file has at most this number of operations, and those that contradict each
+/// other.
 const MAX_OPERATIONS: usize = 200_000;
 /// Jepsen starts a new process after each timeout. If there are more processes, they share lanes.
 const MAX_PROCESS_LANES: usize = 16;
@@ -65,7 +67,10 @@ impl Operations {
         let (history, Some((scenario, model))) = (&outcome.history, &recording.setup) else {
             return Operations::default();
         };
-        let Ok(case) = history.operations().and_then(|all| model.case(history, all)) else {
+        let Ok(case) = history
+            .operations()
+            .and_then(|all| model.case(history, all))
+        else {
             return Operations::default();
         };
         let violation = find_violation_of_run(scenario, outcome, model, &case);
@@ -80,13 +85,22 @@ impl Operations {
         let (period, mut list) = (&recording.period, Vec::new());
         for (source, operation) in case.operations().iter().enumerate() {
             let is_in_period = time(operation.invoked) <= period.end
-                && operation.returned.is_none_or(|end| time(end) >= period.start);
-            if is_in_period || violation.as_ref().is_some_and(|violation| violation.includes(source)) {
-                let (call_step, return_step) = (step(operation.invoked), operation.returned.and_then(step));
+                && operation
+                    .returned
+                    .is_none_or(|end| time(end) >= period.start);
+            if is_in_period
+                || violation
+                    .as_ref()
+                    .is_some_and(|violation| violation.includes(source))
+            {
+                let (call_step, return_step) =
+                    (step(operation.invoked), operation.returned.and_then(step));
                 // The shipped clients number their processes in this way.
                 let usual = recording.nodes
                     + (operation.process % u64::from(scenario.clients.clients.max(1))) as usize;
-                let lane = call_step.or(return_step).map_or(usual, |step| recording.steps[step].lane);
+                let lane = call_step
+                    .or(return_step)
+                    .map_or(usual, |step| recording.steps[step].lane);
                 list.push(PlacedOperation {
                     lane,
                     call_step,
@@ -96,44 +110,85 @@ impl Operations {
             }
         }
         let mut operations = Operations { list, violation };
-        if outcome.checks.iter().any(|check| check.name == LINEARIZABILITY) {
+        if outcome
+            .checks
+            .iter()
+            .any(|check| check.name == LINEARIZABILITY)
+        {
             operations.add_linearization_points(&case, &time, &|operation| {
-                let origin = recording.find_received_message(operation.return_step?)?.1.origin?;
+                let origin = recording
+                    .find_received_message(operation.return_step?)?
+                    .1
+                    .origin?;
                 Some(recording.steps[origin.created_in].time)
             });
         }
-        let lanes = operations.list.iter().map(|operation| operation.lane + 1).max().unwrap_or(0);
-        let missing = recording.lane_names.len() - recording.nodes..lanes.saturating_sub(recording.nodes);
-        recording.lane_names.extend(missing.map(|client| ClientId(client as u32).to_string()));
+        let lanes = operations
+            .list
+            .iter()
+            .map(|operation| operation.lane + 1)
+            .max()
+            .unwrap_or(0);
+        let missing =
+            recording.lane_names.len() - recording.nodes..lanes.saturating_sub(recording.nodes);
+        recording
+            .lane_names
+            .extend(missing.map(|client| ClientId(client as u32).to_string()));
         operations
     }
 
     pub(super) fn from_history(recording: &mut Recording, checked: &CheckedHistory) -> Self {
-        let CheckedHistory { history, case, report, .. } = *checked;
-        let weaker =
-            checked.violation.and_then(|(check, example)| HistoryViolation::from_example(check, example));
+        let CheckedHistory {
+            history,
+            case,
+            report,
+            ..
+        } = *checked;
+        let weaker = checked
+            .violation
+            .and_then(|(check, example)| HistoryViolation::from_example(check, example));
         let violation = weaker.or_else(|| HistoryViolation::from_report(report?, history, case));
         let times: Option<Vec<SimTime>> = history.events.iter().map(|event| event.time).collect();
         let times = times.filter(|times| times.is_sorted() && times.first() < times.last());
         recording.counts_history_events = times.is_none();
-        // A history can use the time since 1970, which the numbers of JavaScript cannot hold in nanoseconds.
+        // A history can use the time since 1970, which the numbers of JavaScript cannot hold in
+        // nanoseconds.
         let first = times.as_ref().map_or(0, |times| times[0].as_ns());
         let base = if first >= 1 << 50 { first } else { 0 };
         let time = |event: usize| {
-            SimTime::from_ns(times.as_ref().map_or(event as u64 + 1, |all| all[event].as_ns() - base))
+            SimTime::from_ns(
+                times
+                    .as_ref()
+                    .map_or(event as u64 + 1, |all| all[event].as_ns() - base),
+            )
         };
         let all = case.operations();
-        let last = violation.as_ref().map_or(0, |violation| violation.impossible + MAX_OPERATIONS / 10);
+        let last = violation
+            .as_ref()
+            .map_or(0, |violation| violation.impossible + MAX_OPERATIONS / 10);
         let last = last.max(MAX_OPERATIONS).min(all.len());
         let shown = last.saturating_sub(MAX_OPERATIONS)..last;
         recording.is_truncated = shown.len() < all.len();
-        let is_shown =
-            |source: &usize| shown.contains(source) || violation.iter().any(|found| found.includes(*source));
-        let list = (0..all.len()).filter(is_shown).map(|source| place(history, source, &all[source], &time));
-        let mut operations = Operations { list: list.collect(), violation };
+        let is_shown = |source: &usize| {
+            shown.contains(source) || violation.iter().any(|found| found.includes(*source))
+        };
+        let list = (0..all.len())
+            .filter(is_shown)
+            .map(|source| place(history, source, &all[source], &time));
+        let mut operations = Operations {
+            list: list.collect(),
+            violation,
+        };
         recording.lane_names = operations.assign_lanes(history, all);
-        let start = operations.list.first().map_or(SimTime::ZERO, |first| first.start);
-        let end = operations.list.iter().map(|operation| operation.end.unwrap_or(operation.start)).max();
+        let start = operations
+            .list
+            .first()
+            .map_or(SimTime::ZERO, |first| first.start);
+        let end = operations
+            .list
+            .iter()
+            .map(|operation| operation.end.unwrap_or(operation.start))
+            .max();
         recording.period = start..end.unwrap_or(start);
         if report.is_some() {
             operations.add_linearization_points(case, &time, &|_| None);
@@ -142,24 +197,37 @@ impl Operations {
     }
 
     pub(super) fn find_by_source(&self, source: usize) -> Option<usize> {
-        self.list.binary_search_by_key(&source, |operation| operation.source).ok()
+        self.list
+            .binary_search_by_key(&source, |operation| operation.source)
+            .ok()
     }
 
     /// Returns the names of the lanes.
     fn assign_lanes(&mut self, history: &History, all: &[HistoryOperation]) -> Vec<String> {
         let mut periods: BTreeMap<u64, (SimTime, SimTime)> = BTreeMap::new();
-        for PlacedOperation { source, start, end, .. } in &self.list {
-            periods.entry(all[*source].process).or_insert((*start, *start)).1 = end.unwrap_or(*start);
+        for PlacedOperation {
+            source, start, end, ..
+        } in &self.list
+        {
+            periods
+                .entry(all[*source].process)
+                .or_insert((*start, *start))
+                .1 = end.unwrap_or(*start);
         }
         let shares_lanes = periods.len() > MAX_PROCESS_LANES;
         let mut processes: Vec<(u64, (SimTime, SimTime))> = periods.into_iter().collect();
         if shares_lanes {
             processes.sort_by_key(|(_, period)| *period);
         }
-        // Each lane has its first process, the number of its processes, and the end of its last process.
-        let (mut lanes, mut lane_of_process) = (Vec::<(u64, usize, SimTime)>::new(), BTreeMap::new());
+        // Each lane has its first process, the number of its processes, and the end of its last
+        // process.
+        let (mut lanes, mut lane_of_process) =
+            (Vec::<(u64, usize, SimTime)>::new(), BTreeMap::new());
         for (process, (start, end)) in processes {
-            let lane = lanes.iter().position(|lane| shares_lanes && lane.2 < start).unwrap_or(lanes.len());
+            let lane = lanes
+                .iter()
+                .position(|lane| shares_lanes && lane.2 < start)
+                .unwrap_or(lanes.len());
             if lane == lanes.len() {
                 lanes.push((process, 0, end));
             }
@@ -170,14 +238,21 @@ impl Operations {
             .iter_mut()
             .for_each(|operation| operation.lane = lane_of_process[&all[operation.source].process]);
         let name = |&(first, count, _): &(u64, usize, SimTime)| {
-            let name =
-                history.file_positions().find_process_name(first).map_or(format!("p{first}"), shorten_text);
-            if count == 1 { name } else { format!("{name} +{}", count - 1) }
+            let name = history
+                .file_positions()
+                .find_process_name(first)
+                .map_or(format!("p{first}"), shorten_text);
+            if count == 1 {
+                name
+            } else {
+                format!("{name} +{}", count - 1)
+            }
         };
         lanes.iter().map(name).collect()
     }
 
-    /// A point is at the time of `find_answer` if the order allows it, and else in the middle of its possible times.
+    /// A point is at the time of `find_answer` if the order allows it, and else in the middle of
+    /// its possible times.
     fn add_linearization_points(
         &mut self,
         case: &CheckInput,
@@ -185,14 +260,25 @@ impl Operations {
         find_answer: &dyn Fn(&PlacedOperation) -> Option<SimTime>,
     ) {
         let all = case.operations();
-        let Some(end) = self.list.iter().filter_map(|operation| all[operation.source].returned).max() else {
+        let Some(end) = self
+            .list
+            .iter()
+            .filter_map(|operation| all[operation.source].returned)
+            .max()
+        else {
             return;
         };
         for order in case.find_legal_orders(end) {
             let return_time = |operation: &HistoryOperation| {
-                operation.returned.filter(|_| operation.outcome == Completion::Ok).map_or(SimTime::MAX, time)
+                operation
+                    .returned
+                    .filter(|_| operation.outcome == Completion::Ok)
+                    .map_or(SimTime::MAX, time)
             };
-            let mut deadlines: Vec<SimTime> = order.iter().map(|&source| return_time(&all[source])).collect();
+            let mut deadlines: Vec<SimTime> = order
+                .iter()
+                .map(|&source| return_time(&all[source]))
+                .collect();
             (1..order.len())
                 .rev()
                 .for_each(|next| deadlines[next - 1] = deadlines[next - 1].min(deadlines[next]));
@@ -200,10 +286,18 @@ impl Operations {
             for (source, deadline) in order.into_iter().zip(deadlines) {
                 let earliest = previous.max(time(all[source].invoked));
                 // An operation without a result has no deadline if it is the last one in the order.
-                let latest = if deadline == SimTime::MAX { earliest } else { deadline.max(earliest) };
+                let latest = if deadline == SimTime::MAX {
+                    earliest
+                } else {
+                    deadline.max(earliest)
+                };
                 previous = SimTime::from_ns(earliest.as_ns().midpoint(latest.as_ns()));
-                if let Some(operation) = self.find_by_source(source).map(|index| &mut self.list[index]) {
-                    let answered = find_answer(operation).filter(|at| earliest < *at && *at < latest);
+                if let Some(operation) = self
+                    .find_by_source(source)
+                    .map(|index| &mut self.list[index])
+                {
+                    let answered =
+                        find_answer(operation).filter(|at| earliest < *at && *at < latest);
                     previous = answered.unwrap_or(previous);
                     operation.point = Some(previous);
                 }
@@ -218,11 +312,28 @@ fn place(
     operation: &HistoryOperation,
     time: &dyn Fn(usize) -> SimTime,
 ) -> PlacedOperation {
-    let HistoryOperation { process, f, key, input, output, invoked, returned, outcome } = operation;
-    let argument =
-        if input.is_nil() || f.is_read() { String::new() } else { format!(" {}", input.to_short_text()) };
-    let has_result = *outcome == Completion::Ok && (output != input || f.is_read() || f.name() == "propose");
-    let result = if has_result { format!(" → {}", output.to_short_text()) } else { String::new() };
+    let HistoryOperation {
+        process,
+        f,
+        key,
+        input,
+        output,
+        invoked,
+        returned,
+        outcome,
+    } = operation;
+    let argument = if input.is_nil() || f.is_read() {
+        String::new()
+    } else {
+        format!(" {}", input.to_short_text())
+    };
+    let has_result =
+        *outcome == Completion::Ok && (output != input || f.is_read() || f.name() == "propose");
+    let result = if has_result {
+        format!(" → {}", output.to_short_text())
+    } else {
+        String::new()
+    };
     let call = format!("{}{argument}", shorten_text(f));
     let positions = history.file_positions();
     PlacedOperation {
@@ -247,13 +358,27 @@ fn place(
 }
 
 fn find_writer(all: &[HistoryOperation], reader: usize) -> Option<usize> {
-    let HistoryOperation { key, input, output, returned, .. } = &all[reader];
+    let HistoryOperation {
+        key,
+        input,
+        output,
+        returned,
+        ..
+    } = &all[reader];
     let writes_result = |other: &HistoryOperation| {
-        let written =
-            other.input.as_pair().filter(|_| other.f == Function::Cas).map_or(&other.input, |(_, new)| new);
-        Some(other.invoked) < *returned && !other.f.is_read() && other.key == *key && written == output
+        let written = other
+            .input
+            .as_pair()
+            .filter(|_| other.f == Function::Cas)
+            .map_or(&other.input, |(_, new)| new);
+        Some(other.invoked) < *returned
+            && !other.f.is_read()
+            && other.key == *key
+            && written == output
     };
-    all.iter().rposition(writes_result).filter(|_| !output.is_nil() && output != input)
+    all.iter()
+        .rposition(writes_result)
+        .filter(|_| !output.is_nil() && output != input)
 }
 
 fn find_violation_of_run(
@@ -263,16 +388,23 @@ fn find_violation_of_run(
     case: &CheckInput,
 ) -> Option<HistoryViolation> {
     let check = outcome.violation()?;
-    let promise = scenario.promises.iter().find(|promise| promise.find_check_name() == check.name)?;
+    let promise = scenario
+        .promises
+        .iter()
+        .find(|promise| promise.find_check_name() == check.name)?;
     let examples = match (*promise, &model.specification) {
         (ConsistencyPromise::Level(Level::Linearizable), _) => {
-            if let Some(found) = HistoryViolation::from_report(&outcome.report, &outcome.history, case) {
+            if let Some(found) =
+                HistoryViolation::from_report(&outcome.report, &outcome.history, case)
+            {
                 return Some(found);
             }
             Vec::new()
         }
         (ConsistencyPromise::Level(level), Ok(model)) => {
-            WeakLevelChecker::new(case, model).check_level(level).examples
+            WeakLevelChecker::new(case, model)
+                .check_level(level)
+                .examples
         }
         (ConsistencyPromise::Durability, Ok(model)) => {
             Durability::measure_durability(case, model).ok()?.examples
@@ -281,11 +413,16 @@ fn find_violation_of_run(
     };
     let example = examples.into_iter().next().or_else(|| {
         let returns_at_violation = |operation: &HistoryOperation| {
-            let time = operation.returned.and_then(|event| outcome.history.events[event].time);
+            let time = operation
+                .returned
+                .and_then(|event| outcome.history.events[event].time);
             operation.outcome == Completion::Ok && time == check.at
         };
         let operations = vec![case.operations().iter().position(returns_at_violation)?];
-        Some(LevelViolation { story: check.detail.clone()?, operations })
+        Some(LevelViolation {
+            story: check.detail.clone()?,
+            operations,
+        })
     })?;
     HistoryViolation::from_example(check.name, &example)
 }
@@ -303,13 +440,26 @@ impl PlacedOperation {
 impl HistoryViolation {
     fn from_report(report: &Report, history: &History, case: &CheckInput) -> Option<Self> {
         let returned = Some(report.first_impossible.as_ref()?.index);
-        let impossible = case.operations().iter().position(|operation| operation.returned == returned)?;
+        let impossible = case
+            .operations()
+            .iter()
+            .position(|operation| operation.returned == returned)?;
         let found = case.find_contradiction(history, impossible);
-        let reason = report.explanation.as_ref().and_then(|explanation| explanation.reason.clone());
+        let reason = report
+            .explanation
+            .as_ref()
+            .and_then(|explanation| explanation.reason.clone());
         let (check, is_minimal) = (LINEARIZABILITY.to_owned(), Some(found.is_minimal));
-        let writer =
-            find_writer(case.operations(), impossible).filter(|writer| !found.operations.contains(writer));
-        Some(HistoryViolation { check, sources: found.operations, impossible, writer, is_minimal, reason })
+        let writer = find_writer(case.operations(), impossible)
+            .filter(|writer| !found.operations.contains(writer));
+        Some(HistoryViolation {
+            check,
+            sources: found.operations,
+            impossible,
+            writer,
+            is_minimal,
+            reason,
+        })
     }
 
     fn from_example(check: &str, example: &LevelViolation) -> Option<Self> {

@@ -6,13 +6,16 @@ use std::ops::Range;
 use super::MAX_EVENTS;
 use super::debug_text::{shorten_debug_text, shorten_to_first_word};
 use super::fault_periods::FaultPeriodRecorder;
-use super::recording::{Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step};
+use super::recording::{
+    Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step,
+};
 use crate::base::{Address, ClientId, Digest, LinkId, NodeId, Seed, SimTime};
 use crate::monitor::{ObservationId, ObservationMeaning, ObservationSummary, Role};
 use crate::run::{LIMITS, MessageDetail, Outcome, PANIC, RunDetail, Watcher, catch_panic};
 use crate::scenario::Scenario;
 
-/// One event can send a message to each node, or report each entry of a log. These limits bound the memory.
+/// One event can send a message to each node, or report each entry of a log. These limits bound the
+/// memory.
 const MAX_MESSAGES: usize = 4 * MAX_EVENTS as usize;
 const MAX_OBSERVATIONS: usize = 8 * MAX_EVENTS as usize;
 
@@ -23,16 +26,21 @@ pub(super) struct Window {
 }
 
 impl Window {
-    pub(super) const FIRST_EVENTS: Window = Window { first_event: 0, period: SimTime::ZERO..SimTime::MAX };
+    pub(super) const FIRST_EVENTS: Window = Window {
+        first_event: 0,
+        period: SimTime::ZERO..SimTime::MAX,
+    };
 }
 
 pub(super) struct RunRecorder<'a> {
     recording: Recording,
     faults: FaultPeriodRecorder,
     nodes: Vec<NodeRecord>,
-    /// Maps the receiver, the sender, the arrival time and the index of a message to the hash of its payload.
+    /// Maps the receiver, the sender, the arrival time and the index of a message to the hash of
+    /// its payload.
     in_transit: BTreeMap<TransitKey, u64>,
-    /// Messages that were due when their receiver crashed. They are lost, unless a `clog` fault holds them.
+    /// Messages that were due when their receiver crashed. They are lost, unless a `clog` fault
+    /// holds them.
     due_at_crash: BTreeMap<TransitKey, u64>,
     /// The message that the next `Lost` detail belongs to.
     dropped: Option<usize>,
@@ -57,7 +65,8 @@ struct NodeRecord {
     held_outputs: VecDeque<Option<usize>>,
     role: Option<usize>,
     has_crashed: bool,
-    /// Observations of roles are preferred to `Process::leads`, because they also name followers and ballots.
+    /// Observations of roles are preferred to `Process::leads`, because they also name followers
+    /// and ballots.
     reports_roles: bool,
     leads: Option<u64>,
 }
@@ -81,7 +90,11 @@ impl<'a> RunRecorder<'a> {
             are_faults_cleared: false,
             window,
             first_recorded_event: None,
-            max_event: if has_check(LIMITS) { outcome.counters.events } else { u64::MAX },
+            max_event: if has_check(LIMITS) {
+                outcome.counters.events
+            } else {
+                u64::MAX
+            },
             now: SimTime::ZERO,
             is_stopped: false,
             may_continue,
@@ -89,15 +102,36 @@ impl<'a> RunRecorder<'a> {
         let scenario = scenario.with_forks(&outcome.forked_seed());
         let again = catch_panic(|| runner(&scenario, outcome.seed, &mut recorder));
         let has_begun = recorder.first_recorded_event.is_some();
-        let RunRecorder { mut recording, faults, due_at_crash, window, now, is_stopped, .. } = recorder;
+        let RunRecorder {
+            mut recording,
+            faults,
+            due_at_crash,
+            window,
+            now,
+            is_stopped,
+            ..
+        } = recorder;
         let check = outcome.violation().map(|violation| violation.name);
-        let cause = again.iter().flat_map(|again| &again.causes).find(|cause| Some(cause.check) == check);
-        recording.clashes = cause.iter().flat_map(|cause| &cause.clashes).map(|clash| clash.0).collect();
+        let cause = again
+            .iter()
+            .flat_map(|again| &again.causes)
+            .find(|cause| Some(cause.check) == check);
+        recording.clashes = cause
+            .iter()
+            .flat_map(|cause| &cause.clashes)
+            .map(|clash| clash.0)
+            .collect();
         recording.clashes.sort_unstable();
         recording.clashes.dedup();
-        recording.is_nondeterministic =
-            !is_stopped && !has_check(PANIC) && again.is_ok_and(|again| again.digest != outcome.digest);
-        recording.period.end = if is_stopped { now } else { now.max(outcome.ended) }.min(window.period.end);
+        recording.is_nondeterministic = !is_stopped
+            && !has_check(PANIC)
+            && again.is_ok_and(|again| again.digest != outcome.digest);
+        recording.period.end = if is_stopped {
+            now
+        } else {
+            now.max(outcome.ended)
+        }
+        .min(window.period.end);
         if !has_begun {
             recording.period.start = recording.period.end;
         }
@@ -128,7 +162,9 @@ impl<'a> RunRecorder<'a> {
     }
 
     fn find_lane(&mut self, place: Address) -> usize {
-        let Recording { nodes, lane_names, .. } = &mut self.recording;
+        let Recording {
+            nodes, lane_names, ..
+        } = &mut self.recording;
         let lane = place.index() + if place.as_node().is_some() { 0 } else { *nodes };
         while lane_names.len() <= lane {
             lane_names.push(ClientId((lane_names.len() - *nodes) as u32).to_string());
@@ -137,9 +173,20 @@ impl<'a> RunRecorder<'a> {
     }
 
     fn add_step(&mut self, lane: usize, kind: &'static str, text: String, cause: Cause) -> usize {
-        let Recording { steps, last_event, .. } = &mut self.recording;
-        let is_restart = kind == "start" && self.nodes.get(lane).is_some_and(|node| node.has_crashed);
-        steps.push(Step { event: *last_event, time: self.now, lane, kind, text, cause, is_restart });
+        let Recording {
+            steps, last_event, ..
+        } = &mut self.recording;
+        let is_restart =
+            kind == "start" && self.nodes.get(lane).is_some_and(|node| node.has_crashed);
+        steps.push(Step {
+            event: *last_event,
+            time: self.now,
+            lane,
+            kind,
+            text,
+            cause,
+            is_restart,
+        });
         if let Some(node) = self.nodes.get_mut(lane) {
             node.last_step = Some(steps.len() - 1);
         }
@@ -147,25 +194,48 @@ impl<'a> RunRecorder<'a> {
     }
 
     fn find_current_step(&self) -> Option<usize> {
-        let Recording { steps, last_event, .. } = &self.recording;
-        steps.len().checked_sub(1).filter(|&last| steps[last].event == *last_event)
+        let Recording {
+            steps, last_event, ..
+        } = &self.recording;
+        steps
+            .len()
+            .checked_sub(1)
+            .filter(|&last| steps[last].event == *last_event)
     }
 
     fn find_origin_of_output(&mut self, lane: usize) -> Origin {
-        let current = self.find_current_step().filter(|&step| self.recording.steps[step].lane == lane);
+        let current = self
+            .find_current_step()
+            .filter(|&step| self.recording.steps[step].lane == lane);
         // The engine does not report the start of a client.
-        let released_in = current.unwrap_or_else(|| self.add_step(lane, "start", String::new(), Cause::None));
+        let released_in =
+            current.unwrap_or_else(|| self.add_step(lane, "start", String::new(), Cause::None));
         let is_sync = self.recording.steps[released_in].kind == "durable";
-        let held =
-            self.nodes.get_mut(lane).filter(|_| is_sync).and_then(|node| node.held_outputs.pop_front());
-        Origin { created_in: held.flatten().unwrap_or(released_in), released_in }
+        let held = self
+            .nodes
+            .get_mut(lane)
+            .filter(|_| is_sync)
+            .and_then(|node| node.held_outputs.pop_front());
+        Origin {
+            created_in: held.flatten().unwrap_or(released_in),
+            released_in,
+        }
     }
 
-    fn add_message(&mut self, message: MessageDetail<'_>, origin: Option<Origin>, ended: SimTime) -> usize {
+    fn add_message(
+        &mut self,
+        message: MessageDetail<'_>,
+        origin: Option<Origin>,
+        ended: SimTime,
+    ) -> usize {
         let [from, to] = [message.link.from, message.link.to].map(|place| self.find_lane(place));
         let text = shorten_debug_text(&(message.text)());
         let name = shorten_to_first_word(&text).filter(|_| message.kind == "message");
-        let (kind, request, sent) = (name.unwrap_or(message.kind).to_owned(), message.request, self.now);
+        let (kind, request, sent) = (
+            name.unwrap_or(message.kind).to_owned(),
+            message.request,
+            self.now,
+        );
         let messages = &mut self.recording.messages;
         messages.push(Message {
             from,
@@ -188,29 +258,44 @@ impl<'a> RunRecorder<'a> {
         let index = self.add_message(message, Some(origin), arrival.unwrap_or(self.now));
         let to = self.recording.messages[index].to;
         match arrival {
-            Some(arrival) => drop(self.in_transit.insert((to, from, arrival, index), message.payload_hash)),
+            Some(arrival) => drop(
+                self.in_transit
+                    .insert((to, from, arrival, index), message.payload_hash),
+            ),
             None => self.dropped = Some(index),
         }
     }
 
-    /// A receiver handles the messages of a link in the order of their arrival. A lost or corrupted message has
-    /// no matching hash, and is identified by its arrival time.
+    /// A receiver handles the messages of a link in the order of their arrival. A lost or corrupted
+    /// message has no matching hash, and is identified by its arrival time.
     fn take_message_in_transit(&mut self, link: LinkId, hash: Option<u64>) -> Option<usize> {
         let [from, to] = [link.from, link.to].map(|place| self.find_lane(place));
         let due_in = |first, last| (to, from, first, 0)..=(to, from, last, usize::MAX);
         let find = |messages: &BTreeMap<TransitKey, u64>, last| {
             let mut due = messages.range(due_in(SimTime::ZERO, last));
-            due.find(|(_, other)| hash.is_none_or(|hash| hash == **other)).map(|(key, _)| *key)
+            due.find(|(_, other)| hash.is_none_or(|hash| hash == **other))
+                .map(|(key, _)| *key)
         };
-        let due_now = self.in_transit.range(due_in(self.now, self.now)).next().map(|(key, _)| *key);
-        let overdue = || find(&self.in_transit, self.now).or_else(|| find(&self.due_at_crash, self.now));
+        let due_now = self
+            .in_transit
+            .range(due_in(self.now, self.now))
+            .next()
+            .map(|(key, _)| *key);
+        let overdue =
+            || find(&self.in_transit, self.now).or_else(|| find(&self.due_at_crash, self.now));
         // When all faults end, delayed messages arrive early.
-        let early = || self.are_faults_cleared.then(|| find(&self.in_transit, SimTime::MAX)).flatten();
+        let early = || {
+            self.are_faults_cleared
+                .then(|| find(&self.in_transit, SimTime::MAX))
+                .flatten()
+        };
         let key = match hash {
             Some(_) => overdue().or_else(early).or(due_now),
             None => due_now.or_else(overdue).or_else(early),
         }?;
-        self.in_transit.remove(&key).or_else(|| self.due_at_crash.remove(&key));
+        self.in_transit
+            .remove(&key)
+            .or_else(|| self.due_at_crash.remove(&key));
         Some(key.3)
     }
 
@@ -222,23 +307,39 @@ impl<'a> RunRecorder<'a> {
             (_, None) => "response",
             _ => "message",
         };
-        let step =
-            self.add_step(self.recording.messages[index].to, kind, String::new(), Cause::Message(index));
+        let step = self.add_step(
+            self.recording.messages[index].to,
+            kind,
+            String::new(),
+            Cause::Message(index),
+        );
         let message = &mut self.recording.messages[index];
         (message.ended, message.delivery) = (self.now, Delivery::Handled { step });
     }
 
     fn on_lost(&mut self, link: LinkId, why: &'static str) {
-        if let Some(index) = self.dropped.take().or_else(|| self.take_message_in_transit(link, None)) {
+        if let Some(index) = self
+            .dropped
+            .take()
+            .or_else(|| self.take_message_in_transit(link, None))
+        {
             let message = &mut self.recording.messages[index];
             (message.ended, message.delivery) = (self.now, Delivery::Lost { why });
         }
     }
 
     fn on_crash(&mut self, lane: usize) {
-        let to_node = self.in_transit.range((lane, 0, SimTime::ZERO, 0)..(lane + 1, 0, SimTime::ZERO, 0));
-        let due: Vec<TransitKey> = to_node.map(|(key, _)| *key).filter(|key| key.2 < self.now).collect();
-        self.due_at_crash.extend(due.iter().filter_map(|key| self.in_transit.remove_entry(key)));
+        let to_node = self
+            .in_transit
+            .range((lane, 0, SimTime::ZERO, 0)..(lane + 1, 0, SimTime::ZERO, 0));
+        let due: Vec<TransitKey> = to_node
+            .map(|(key, _)| *key)
+            .filter(|key| key.2 < self.now)
+            .collect();
+        self.due_at_crash.extend(
+            due.iter()
+                .filter_map(|key| self.in_transit.remove_entry(key)),
+        );
         self.nodes[lane].unsynced_writes.clear();
         self.nodes[lane].has_crashed = true;
         self.change_role(lane, None);
@@ -259,25 +360,43 @@ impl<'a> RunRecorder<'a> {
             self.change_role(lane, Some((*role, term.clone())));
         }
 
-        let Recording { violations, observations, .. } = &mut self.recording;
+        let Recording {
+            violations,
+            observations,
+            ..
+        } = &mut self.recording;
         for &name in violated {
             if violations.iter().all(|(known, _)| *known != name) {
                 violations.push((name, observations.len()));
             }
         }
-        observations.push(Observation { origin, text: shorten_debug_text(text), kind, key, meaning });
+        observations.push(Observation {
+            origin,
+            text: shorten_debug_text(text),
+            kind,
+            key,
+            meaning,
+        });
     }
 
     fn change_role(&mut self, lane: usize, new: Option<(Role, String)>) {
         let roles = &mut self.recording.roles;
         if let Some(old) = self.nodes[lane].role.map(|index| &mut roles[index]) {
-            if new.as_ref().is_some_and(|(role, term)| (role, term) == (&old.role, &old.term)) {
+            if new
+                .as_ref()
+                .is_some_and(|(role, term)| (role, term) == (&old.role, &old.term))
+            {
                 return;
             }
             old.period.end = self.now;
         }
         self.nodes[lane].role = new.is_some().then_some(roles.len());
-        roles.extend(new.map(|(role, term)| RolePeriod { lane, period: self.now..SimTime::MAX, role, term }));
+        roles.extend(new.map(|(role, term)| RolePeriod {
+            lane,
+            period: self.now..SimTime::MAX,
+            role,
+            term,
+        }));
     }
 
     fn on_node_state(&mut self, lane: usize, leads: Option<u64>, writes: u64, held_outputs: usize) {
@@ -285,20 +404,29 @@ impl<'a> RunRecorder<'a> {
         let node = &mut self.nodes[lane];
         let new_writes = writes.saturating_sub(std::mem::replace(&mut node.writes, writes));
         if is_recording {
-            node.unsynced_writes.extend((0..new_writes).map(|_| node.last_step));
+            node.unsynced_writes
+                .extend((0..new_writes).map(|_| node.last_step));
             // A crash or a failed write discards held outputs.
-            node.held_outputs.drain(..node.held_outputs.len().saturating_sub(held_outputs));
+            node.held_outputs
+                .drain(..node.held_outputs.len().saturating_sub(held_outputs));
         }
         node.held_outputs.resize(held_outputs, node.last_step);
         if std::mem::replace(&mut node.leads, leads) != leads && !node.reports_roles {
-            self.change_role(lane, leads.map(|term| (Role::Leader, format!("term {term}"))));
+            self.change_role(
+                lane,
+                leads.map(|term| (Role::Leader, format!("term {term}"))),
+            );
         }
     }
 
     fn on_synced(&mut self, writes: u64) {
-        let Some(step) = self.recording.steps.last_mut() else { return };
+        let Some(step) = self.recording.steps.last_mut() else {
+            return;
+        };
         let unsynced = &mut self.nodes[step.lane].unsynced_writes;
-        let last = unsynced.drain(..unsynced.len().min(writes as usize)).next_back();
+        let last = unsynced
+            .drain(..unsynced.len().min(writes as usize))
+            .next_back();
         step.cause = last.flatten().map_or(Cause::None, Cause::Write);
     }
 }
@@ -310,7 +438,14 @@ impl Watcher for RunRecorder<'_> {
 
     fn on_detail(&mut self, event: u64, at: SimTime, detail: RunDetail<'_>) {
         // The time of a history event comes from the client, and can be missing.
-        self.advance(event, if matches!(detail, RunDetail::HistoryEvent) { self.now } else { at });
+        self.advance(
+            event,
+            if matches!(detail, RunDetail::HistoryEvent) {
+                self.now
+            } else {
+                at
+            },
+        );
         if self.is_stopped {
             return;
         }
@@ -319,15 +454,21 @@ impl Watcher for RunRecorder<'_> {
             RunDetail::Setup { scenario, model } => {
                 self.nodes = vec![NodeRecord::default(); scenario.nodes as usize];
                 self.recording.nodes = self.nodes.len();
-                self.recording.lane_names =
-                    (0..scenario.nodes).map(|node| NodeId(node).to_string()).collect();
+                self.recording.lane_names = (0..scenario.nodes)
+                    .map(|node| NodeId(node).to_string())
+                    .collect();
                 self.recording.setup = Some((scenario.clone(), model.clone()));
             }
             RunDetail::HistoryEvent => {
                 let step = self.find_current_step().map(|step| step as u32);
                 self.recording.history_steps.push(step);
             }
-            RunDetail::NodeState { node, leads, writes, held_outputs } => {
+            RunDetail::NodeState {
+                node,
+                leads,
+                writes,
+                held_outputs,
+            } => {
                 self.on_node_state(node.index(), leads, writes, held_outputs);
             }
             RunDetail::Crashed { node, .. } => self.on_crash(node.index()),
@@ -341,7 +482,12 @@ impl Watcher for RunRecorder<'_> {
                 self.add_step(lane, kind, shorten_debug_text(&text()), Cause::None);
             }
             RunDetail::Synced { writes } => self.on_synced(writes),
-            RunDetail::Observed { node, text, summary, violated } => {
+            RunDetail::Observed {
+                node,
+                text,
+                summary,
+                violated,
+            } => {
                 self.on_observed(node.index(), &text(), summary(), violated);
             }
             _ => {}
@@ -350,12 +496,21 @@ impl Watcher for RunRecorder<'_> {
 
     fn identify_next_observation(&mut self, event: u64, at: SimTime) -> Option<ObservationId> {
         self.advance(event, at);
-        self.is_recording().then_some(ObservationId(self.recording.observations.len()))
+        self.is_recording()
+            .then_some(ObservationId(self.recording.observations.len()))
     }
 
     fn on_event(&mut self, _: Digest) -> bool {
-        let Recording { last_event, messages, observations, is_truncated, .. } = &mut self.recording;
-        *is_truncated = self.first_recorded_event.is_some_and(|first| *last_event >= first + MAX_EVENTS)
+        let Recording {
+            last_event,
+            messages,
+            observations,
+            is_truncated,
+            ..
+        } = &mut self.recording;
+        *is_truncated = self
+            .first_recorded_event
+            .is_some_and(|first| *last_event >= first + MAX_EVENTS)
             || messages.len() >= MAX_MESSAGES
             || observations.len() >= MAX_OBSERVATIONS;
         self.is_stopped |= *is_truncated || *last_event > self.max_event || !(self.may_continue)();

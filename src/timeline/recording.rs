@@ -130,20 +130,30 @@ pub(super) struct FaultPeriod {
 }
 
 impl Recording {
-    /// In a cluster with several roles, such as replicas and supervisors, each role has its own leader and log.
+    /// In a cluster with several roles, such as replicas and supervisors, each role has its own
+    /// leader and log.
     pub(super) fn are_in_same_group(&self, lanes: [usize; 2]) -> bool {
-        let starts = self.setup.as_ref().map_or(&[][..], |(scenario, _)| &scenario.role_starts);
-        let [first, second] = lanes.map(|lane| starts.partition_point(|start| start.index() <= lane));
+        let starts = self
+            .setup
+            .as_ref()
+            .map_or(&[][..], |(scenario, _)| &scenario.role_starts);
+        let [first, second] =
+            lanes.map(|lane| starts.partition_point(|start| start.index() <= lane));
         first == second
     }
 
     pub(super) fn find_received_message(&self, step: usize) -> Option<(usize, &Message)> {
-        let Cause::Message(message) = self.steps[step].cause else { return None };
+        let Cause::Message(message) = self.steps[step].cause else {
+            return None;
+        };
         Some((message, &self.messages[message]))
     }
 
     pub(super) fn list_observations(&self, step: usize) -> &[Observation] {
-        let count_before = |step| self.observations.partition_point(|other| other.origin.released_in < step);
+        let count_before = |step| {
+            self.observations
+                .partition_point(|other| other.origin.released_in < step)
+        };
         &self.observations[count_before(step)..count_before(step + 1)]
     }
 
@@ -154,7 +164,10 @@ impl Recording {
     pub(super) fn describe_step(&self, step: usize) -> String {
         match (self.find_received_message(step), &self.steps[step]) {
             (Some((_, message)), _) => {
-                format!("received from {}: {}", self.lane_names[message.from], message.text)
+                format!(
+                    "received from {}: {}",
+                    self.lane_names[message.from], message.text
+                )
             }
             (None, Step { kind, text, .. }) => format!("{kind} {text}").trim_end().to_owned(),
         }

@@ -11,17 +11,17 @@ settings! {
     #[derive(Clone, PartialEq, Eq, Debug)]
     pub struct OpenLoop {
         /// Total number of operations that clients start per second, even if earlier operations are
-        /// unanswered. The latency of an operation includes its time in the client's queue. By default, each
-        /// client waits for a response, and then pauses before its next operation.
+        /// unanswered. The latency of an operation includes its time in the client's queue. By
+        /// default, each client waits for a response, and then pauses before its next operation.
         pub rate: Rate = unreachable!("without a rate, there is no open loop"),
             KeyKind::Float { min: Rate::MIN, max: Rate::MAX };
-        /// Distribution of the intervals between the starts of operations. With `poisson` (the default), the
-        /// intervals are random, as with many independent users. With `constant`, all intervals are equal.
-        /// The key `arrivals` requires `rate`.
+        /// Distribution of the intervals between the starts of operations. With `poisson` (the
+        /// default), the intervals are random, as with many independent users. With `constant`, all
+        /// intervals are equal. The key `arrivals` requires `rate`.
         pub pattern as arrivals: ArrivalPattern = ArrivalPattern::Poisson;
-        /// Maximum number of concurrent operations of a client, each in its own session. Further operations
-        /// wait in the client's queue. By default, the number of concurrent operations is unlimited. The key
-        /// `in_flight` requires `rate`.
+        /// Maximum number of concurrent operations of a client, each in its own session. Further
+        /// operations wait in the client's queue. By default, the number of concurrent operations
+        /// is unlimited. The key `in_flight` requires `rate`.
         pub in_flight: Option<u32> = None, KeyKind::count(1..=1_000_000, "operations");
     }
     pub(super) fn read(settings: &Settings) -> Self;
@@ -38,7 +38,11 @@ impl OpenLoop {
     /// assert_eq!(clients.keys, 5);
     /// ```
     pub fn new(rate: Rate) -> Self {
-        OpenLoop { rate, pattern: ArrivalPattern::Poisson, in_flight: None }
+        OpenLoop {
+            rate,
+            pattern: ArrivalPattern::Poisson,
+            in_flight: None,
+        }
     }
 }
 
@@ -72,7 +76,10 @@ impl SettingType for Rate {
 const ONE: u64 = 1_000_000_000;
 
 /// Distribution of the random intervals, scaled to a mean interval of 1 s.
-const INTERVAL: Latency = Latency::Exponential { min: SimDuration::ZERO, mean: SimDuration::from_ns(ONE) };
+const INTERVAL: Latency = Latency::Exponential {
+    min: SimDuration::ZERO,
+    mean: SimDuration::from_ns(ONE),
+};
 
 impl Rate {
     /// The minimum rate in operations per second.
@@ -86,10 +93,11 @@ impl Rate {
     }
 }
 
-/// Calculates the start times of a client's operations from the keys `rate`, `arrivals`, `think` and `until`.
+/// Calculates the start times of a client's operations from the keys `rate`, `arrivals`, `think`
+/// and `until`.
 ///
-/// Your own [`Client`](crate::process::Client) can wait for [`next_interarrival_time`](Self::next_interarrival_time) before each
-/// operation:
+/// Your own [`Client`](crate::process::Client) can wait for
+/// [`next_interarrival_time`](Self::next_interarrival_time) before each operation:
 ///
 /// ```
 /// use atropos::base::{RandomStream, RandomStreamId, Seed, SimDuration, SimTime};
@@ -113,14 +121,19 @@ impl OperationSchedule {
     pub fn new(config: &WorkloadConfig, client: u32) -> Self {
         config.think.check_range("the pause `think`");
         OperationSchedule {
-            arrivals: config.open.as_ref().map(|open| OperationArrivals::new(open, client, config.clients)),
+            arrivals: config
+                .open
+                .as_ref()
+                .map(|open| OperationArrivals::new(open, client, config.clients)),
             think: config.think.clone(),
-            end: config.until.map_or(SimTime::MAX, |until| SimTime::ZERO + until),
+            end: config
+                .until
+                .map_or(SimTime::MAX, |until| SimTime::ZERO + until),
         }
     }
 
-    /// Returns the pause until the next operation. With `rate`, the pause is zero if the start time has
-    /// already passed.
+    /// Returns the pause until the next operation. With `rate`, the pause is zero if the start time
+    /// has already passed.
     #[inline]
     pub fn next_interarrival_time(&mut self, now: SimTime, draws: &mut impl Draw) -> SimDuration {
         match &mut self.arrivals {
@@ -155,24 +168,39 @@ struct OperationArrivals {
     rate: Rate,
     pattern: ArrivalPattern,
     clients: u32,
-    /// Start time in ns that the client's previous operation would have at a rate of 1 operation per second.
+    /// Start time in ns that the client's previous operation would have at a rate of 1 operation
+    /// per second.
     started: i128,
 }
 
 impl OperationArrivals {
     fn new(open: &OpenLoop, client: u32, clients: u32) -> Self {
         // With the pattern `Constant`, the clients start operations in turn.
-        let turns = if open.pattern == ArrivalPattern::Constant { clients - 1 - client } else { 0 };
+        let turns = if open.pattern == ArrivalPattern::Constant {
+            clients - 1 - client
+        } else {
+            0
+        };
         let started = -i128::from(turns) * i128::from(ONE);
-        OperationArrivals { rate: open.rate, pattern: open.pattern, clients, started }
+        OperationArrivals {
+            rate: open.rate,
+            pattern: open.pattern,
+            clients,
+            started,
+        }
     }
 
     /// Each call uses one random number, even if all intervals are equal.
     fn next_start_time(&mut self, draws: &mut impl Draw) -> SimTime {
         let random = INTERVAL.sample(draws).as_ns();
-        let interval = if self.pattern == ArrivalPattern::Constant { ONE } else { random };
+        let interval = if self.pattern == ArrivalPattern::Constant {
+            ONE
+        } else {
+            random
+        };
         self.started += i128::from(interval) * i128::from(self.clients);
-        // Both values are fixed-point numbers: `started` has nine decimal places, and `rate` has six.
+        // Both values are fixed-point numbers: `started` has nine decimal places, and `rate` has
+        // six.
         let ns = self.started * 1_000_000 / i128::from(self.rate.0);
         SimTime::from_ns(u64::try_from(ns).unwrap_or(u64::MAX))
     }
@@ -185,8 +213,16 @@ mod tests {
     use super::*;
     use crate::base::{ClientId, RandomStream, RandomStreamId, Seed};
 
-    fn list_start_times(rate: Rate, pattern: ArrivalPattern, clients: u32, count: usize) -> Vec<u64> {
-        let open = OpenLoop { pattern, ..OpenLoop::new(rate) };
+    fn list_start_times(
+        rate: Rate,
+        pattern: ArrivalPattern,
+        clients: u32,
+        count: usize,
+    ) -> Vec<u64> {
+        let open = OpenLoop {
+            pattern,
+            ..OpenLoop::new(rate)
+        };
         let of = |client| {
             let mut arrivals = OperationArrivals::new(&open, client, clients);
             let mut draws = RandomStream::new(Seed(9), RandomStreamId::Workload(ClientId(client)));
@@ -202,36 +238,64 @@ mod tests {
         let rate = Rate(1_000 + millionths % 10_000_000_000_000);
         let clients = u32::from(clients) + 1;
         let found = list_start_times(rate, ArrivalPattern::Constant, clients, 50);
-        (1..)
-            .zip(found)
-            .all(|(k, ns): (u128, u64)| u128::from(ns) == k * 1_000_000_000_000_000 / u128::from(rate.0))
+        (1..).zip(found).all(|(k, ns): (u128, u64)| {
+            u128::from(ns) == k * 1_000_000_000_000_000 / u128::from(rate.0)
+        })
     }
 
     #[test]
     #[should_panic(expected = "the pause `think` has the minimum 30ms, which is above 1ms")]
     fn pause_with_reversed_limits_is_an_error() {
-        let think = Latency::Uniform { min: SimDuration::from_ms(30), max: SimDuration::from_ms(1) };
-        OperationSchedule::new(&WorkloadConfig { think, ..WorkloadConfig::default() }, 0);
+        let think = Latency::Uniform {
+            min: SimDuration::from_ms(30),
+            max: SimDuration::from_ms(1),
+        };
+        OperationSchedule::new(
+            &WorkloadConfig {
+                think,
+                ..WorkloadConfig::default()
+            },
+            0,
+        );
     }
 
     #[test]
     fn equal_operation_intervals_never_drift() {
-        QuickCheck::new().tests(500).quickcheck(has_equal_intervals as fn(u64, u8) -> bool);
-        let third = list_start_times(Rate::per_second(3.0), ArrivalPattern::Constant, 1, 3_000_000);
+        QuickCheck::new()
+            .tests(500)
+            .quickcheck(has_equal_intervals as fn(u64, u8) -> bool);
+        let third = list_start_times(
+            Rate::per_second(3.0),
+            ArrivalPattern::Constant,
+            1,
+            3_000_000,
+        );
         assert_eq!(third.last(), Some(&1_000_000_000_000_000));
     }
 
     #[test]
     fn poisson_intervals_are_exponential() {
         for (rate, clients) in [(0.5, 1), (3_000.0, 7), (9_999_999.0, 5)] {
-            let all = list_start_times(Rate::per_second(rate), ArrivalPattern::Poisson, clients, 200_000);
+            let all = list_start_times(
+                Rate::per_second(rate),
+                ArrivalPattern::Poisson,
+                clients,
+                200_000,
+            );
             // Each client has 200,000 operations, of which about 190,000 start within `span`.
             let mean = 1e9 / rate;
             let span = 190_000.0 * f64::from(clients) * mean;
             let all: Vec<u64> = all.into_iter().filter(|ns| (*ns as f64) < span).collect();
             let expected = span / mean;
-            assert!((all.len() as f64 - expected).abs() < 3.0 * expected.sqrt(), "{} at {rate}", all.len());
-            let gaps: Vec<f64> = all.windows(2).map(|pair| (pair[1] - pair[0]) as f64 / mean).collect();
+            assert!(
+                (all.len() as f64 - expected).abs() < 3.0 * expected.sqrt(),
+                "{} at {rate}",
+                all.len()
+            );
+            let gaps: Vec<f64> = all
+                .windows(2)
+                .map(|pair| (pair[1] - pair[0]) as f64 / mean)
+                .collect();
             let share = |hits: usize, p: f64| {
                 let n = gaps.len() as f64;
                 assert!(
@@ -242,7 +306,12 @@ mod tests {
             for times in [0.1, 1.0, 3.0] {
                 let p = libm::exp(-times);
                 share(gaps.iter().filter(|gap| **gap > times).count(), p);
-                share(gaps.windows(2).filter(|pair| pair.iter().all(|gap| *gap > times)).count(), p * p);
+                share(
+                    gaps.windows(2)
+                        .filter(|pair| pair.iter().all(|gap| *gap > times))
+                        .count(),
+                    p * p,
+                );
             }
         }
     }

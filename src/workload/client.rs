@@ -1,11 +1,13 @@
 //! Clients start operations, send requests, and record the history.
 //!
 //! * In a closed loop, a client waits for the response, pauses, and starts the next operation.
-//! * In an open loop, operations start at a given rate, even if earlier operations have no response yet.
+//! * In an open loop, operations start at a given rate, even if earlier operations have no response
+//!   yet.
 //!
-//! A client runs each concurrent operation in its own lane. A lane opens a session with the service, and opens
-//! another one after an operation with an unknown result. If all lanes are busy, further operations wait. The
-//! waiting time counts as latency, so a slow server cannot hide delays (coordinated omission).
+//! A client runs each concurrent operation in its own lane. A lane opens a session with the
+//! service, and opens another one after an operation with an unknown result. If all lanes are busy,
+//! further operations wait. The waiting time counts as latency, so a slow server cannot hide delays
+//! (coordinated omission).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -30,7 +32,8 @@ pub struct ServiceClient<S> {
     lanes: Vec<Lane>,
     /// The client reuses the most recent session first, because nodes may end older sessions.
     free_lanes: Vec<u32>,
-    /// Operations that wait for a free session, each with its process number and its request number.
+    /// Operations that wait for a free session, each with its process number and its request
+    /// number.
     waiting: VecDeque<(Operation, u32, u64)>,
     /// Client `c` of `n` uses the numbers `c`, `c + n`, `c + 2n`, … for processes and sessions.
     next_number: u32,
@@ -45,7 +48,8 @@ struct ClientSetup<S> {
     nodes: u32,
 }
 
-/// The timer `NEXT` starts an operation. Each concurrent operation has its own timers `RETRY` and `TIMEOUT`.
+/// The timer `NEXT` starts an operation. Each concurrent operation has its own timers `RETRY` and
+/// `TIMEOUT`.
 const NEXT: ClientTimer = ClientTimer(0);
 
 impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
@@ -53,10 +57,18 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         self.schedule_next_operation(ctx);
     }
 
-    fn on_response(&mut self, from: NodeId, id: RequestId, reply: P::Response, ctx: &mut ClientContext<P>) {
+    fn on_response(
+        &mut self,
+        from: NodeId,
+        id: RequestId,
+        reply: P::Response,
+        ctx: &mut ClientContext<P>,
+    ) {
         let index = id.lane() as usize;
         let is_open = |lane: &&mut Lane| lane.request == id && lane.operation.is_some();
-        let Some(lane) = self.lanes.get_mut(index).filter(is_open) else { return };
+        let Some(lane) = self.lanes.get_mut(index).filter(is_open) else {
+            return;
+        };
         if lane.balanced.is_some_and(|request| request.server == from) {
             self.router.end_balanced_request(lane, ctx.now());
         }
@@ -94,13 +106,22 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
 
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut ClientContext<P>) {
         if timer == NEXT {
-            if self.setup.config.open.is_none() && ctx.now() < self.schedule.end() && ctx.skips_operation() {
+            if self.setup.config.open.is_none()
+                && ctx.now() < self.schedule.end()
+                && ctx.skips_operation()
+            {
                 return self.schedule_next_operation(ctx);
             }
             return self.start_operation(ctx);
         }
         let index = (timer.0 - 1) as usize / 2;
-        let Some(lane) = self.lanes.get_mut(index).filter(|lane| lane.operation.is_some()) else { return };
+        let Some(lane) = self
+            .lanes
+            .get_mut(index)
+            .filter(|lane| lane.operation.is_some())
+        else {
+            return;
+        };
         if timer == lane.calculate_timer_id(TIMEOUT) {
             return self.end_operation(index, None, ctx);
         }
@@ -112,7 +133,8 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
     }
 
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
-        self.schedule.continue_after_run(ctx.now(), &mut ctx.workload());
+        self.schedule
+            .continue_after_run(ctx.now(), &mut ctx.workload());
         self.is_reading_back = false;
 
         // In a closed loop, the end of a pending operation schedules the next one.
@@ -129,16 +151,27 @@ impl<S> ServiceClient<S> {
     where
         S: Clone,
     {
-        let setup = ClientSetup { service, config: config.clone(), nodes };
-        let nearest_nodes = if let Ask::Nearest(nearest) = &config.ask { &nearest[..] } else { &[] };
+        let setup = ClientSetup {
+            service,
+            config: config.clone(),
+            nodes,
+        };
+        let nearest_nodes = if let Ask::Nearest(nearest) = &config.ask {
+            &nearest[..]
+        } else {
+            &[]
+        };
         let balancer = match config.ask {
-            Ask::Balanced(settings) => {
-                Some(Box::new((Balancer::new(settings), (0..nodes).map(NodeId).collect())))
-            }
+            Ask::Balanced(settings) => Some(Box::new((
+                Balancer::new(settings),
+                (0..nodes).map(NodeId).collect(),
+            ))),
             _ => None,
         };
         let client = |(client, generator): (u32, Generator)| {
-            let nearest = nearest_nodes.get(client as usize % nearest_nodes.len().max(1)).copied();
+            let nearest = nearest_nodes
+                .get(client as usize % nearest_nodes.len().max(1))
+                .copied();
             // The nearest node may have a role that serves no clients.
             let nearest = nearest.filter(|node| node.0 < nodes);
             let first = nearest.unwrap_or(NodeId(client % nodes));
@@ -160,14 +193,19 @@ impl<S> ServiceClient<S> {
                 free_processes: Vec::new(),
             }
         };
-        (0..).zip(Generator::create_generators(config)).map(client).collect()
+        (0..)
+            .zip(Generator::create_generators(config))
+            .map(client)
+            .collect()
     }
 
     fn schedule_next_operation<P: Process>(&mut self, ctx: &mut ClientContext<P>)
     where
         S: Service<P>,
     {
-        let pause = self.schedule.next_interarrival_time(ctx.now(), &mut ctx.workload());
+        let pause = self
+            .schedule
+            .next_interarrival_time(ctx.now(), &mut ctx.workload());
         if self.setup.config.open.is_none() && pause.is_zero() {
             self.start_operation(ctx);
         } else {
@@ -180,7 +218,9 @@ impl<S> ServiceClient<S> {
         S: Service<P>,
     {
         let now = ctx.now();
-        let Some(drawn) = self.choose_operation(ctx) else { return };
+        let Some(drawn) = self.choose_operation(ctx) else {
+            return;
+        };
         if self.setup.config.open.is_some() && !self.is_reading_back {
             // In an open loop, the choice of an operation must not depend on earlier responses.
             self.generator.record_written_value(drawn);
@@ -192,14 +232,29 @@ impl<S> ServiceClient<S> {
         let operation = self.setup.service.offer(drawn, unique, now);
         let value = operation.invocation_value();
         let invoke = |process| create_history_event(process, operation, Kind::Invoke, value, now);
-        let Some(index) = self.free_lanes.pop().or_else(|| self.create_operation_slot()) else {
-            let process = self.free_processes.pop().unwrap_or_else(|| self.allocate_process_number());
+        let Some(index) = self
+            .free_lanes
+            .pop()
+            .or_else(|| self.create_operation_slot())
+        else {
+            let process = self
+                .free_processes
+                .pop()
+                .unwrap_or_else(|| self.allocate_process_number());
             ctx.record(invoke(process));
-            return self.waiting.push_back((operation, process, self.started_operations));
+            return self
+                .waiting
+                .push_back((operation, process, self.started_operations));
         };
         let lane = &mut self.lanes[index as usize];
         ctx.record(invoke(lane.process));
-        lane.start(operation, self.started_operations, &mut self.router, &self.setup, ctx);
+        lane.start(
+            operation,
+            self.started_operations,
+            &mut self.router,
+            &self.setup,
+            ctx,
+        );
     }
 
     /// After the workload, clients read all keys to find lost writes.
@@ -211,7 +266,8 @@ impl<S> ServiceClient<S> {
             return None; // The client chooses the next read when the last pending operation ends.
         }
         let config = &self.setup.config;
-        let key = Some(self.next_read_back).filter(|key| config.reads_back && *key < config.keys)?;
+        let key =
+            Some(self.next_read_back).filter(|key| config.reads_back && *key < config.keys)?;
         let pause = (self.schedule.end() + config.reads_back_after).since(ctx.now());
         if !pause.is_zero() {
             ctx.set_timer(NEXT, pause);
@@ -222,11 +278,21 @@ impl<S> ServiceClient<S> {
     }
 
     fn create_operation_slot(&mut self) -> Option<u32> {
-        let max_lanes = self.setup.config.open.as_ref().map_or(1, |open| open.in_flight.unwrap_or(u32::MAX));
+        let max_lanes = self
+            .setup
+            .config
+            .open
+            .as_ref()
+            .map_or(1, |open| open.in_flight.unwrap_or(u32::MAX));
         let index = self.lanes.len() as u32;
         (index < max_lanes).then(|| {
             let number = self.allocate_process_number();
-            self.lanes.push(Lane { index, process: number, default_session: number, ..Lane::default() });
+            self.lanes.push(Lane {
+                index,
+                process: number,
+                default_session: number,
+                ..Lane::default()
+            });
             index
         })
     }
@@ -237,19 +303,32 @@ impl<S> ServiceClient<S> {
     }
 
     /// If `answer` is `None`, the result of the operation is unknown.
-    fn end_operation<P: Process>(&mut self, index: usize, answer: Option<Answer>, ctx: &mut ClientContext<P>)
-    where
+    fn end_operation<P: Process>(
+        &mut self,
+        index: usize,
+        answer: Option<Answer>,
+        ctx: &mut ClientContext<P>,
+    ) where
         S: Service<P>,
     {
         let lane = &mut self.lanes[index];
-        let Some(operation) = lane.operation.take() else { return };
+        let Some(operation) = lane.operation.take() else {
+            return;
+        };
         self.router.end_balanced_request(lane, ctx.now());
         ctx.cancel_timer(lane.calculate_timer_id(RETRY));
         ctx.cancel_timer(lane.calculate_timer_id(TIMEOUT));
         let unknown = (Kind::Info, operation.invocation_value());
         let (kind, value) = answer.map_or(unknown, |answer| operation.completion_event(answer));
-        ctx.record(create_history_event(lane.process, operation, kind, value, ctx.now()));
-        self.router.update_preferred_node_or_leader(&lane.route, answer.is_some(), ctx.now());
+        ctx.record(create_history_event(
+            lane.process,
+            operation,
+            kind,
+            value,
+            ctx.now(),
+        ));
+        self.router
+            .update_preferred_node_or_leader(&lane.route, answer.is_some(), ctx.now());
         if let Some(answer) = answer {
             if std::mem::take(&mut self.is_reading_back) {
                 self.next_read_back += self.setup.config.clients;
@@ -260,13 +339,26 @@ impl<S> ServiceClient<S> {
         } else {
             let number = self.allocate_process_number();
             let lane = &mut self.lanes[index];
-            // A new process and session are necessary, because the old operation may still take effect.
-            (lane.process, lane.session, lane.default_session, lane.sequence) = (number, None, number, 0);
+            // A new process and session are necessary, because the old operation may still take
+            // effect.
+            (
+                lane.process,
+                lane.session,
+                lane.default_session,
+                lane.sequence,
+            ) = (number, None, number, 0);
         }
         if let Some((operation, process, request_number)) = self.waiting.pop_front() {
             let lane = &mut self.lanes[index];
-            self.free_processes.push(std::mem::replace(&mut lane.process, process));
-            return lane.start(operation, request_number, &mut self.router, &self.setup, ctx);
+            self.free_processes
+                .push(std::mem::replace(&mut lane.process, process));
+            return lane.start(
+                operation,
+                request_number,
+                &mut self.router,
+                &self.setup,
+                ctx,
+            );
         }
         self.free_lanes.push(index as u32);
         if self.setup.config.open.is_none() {
@@ -277,9 +369,25 @@ impl<S> ServiceClient<S> {
     }
 }
 
-fn create_history_event(process: u32, operation: Operation, kind: Kind, value: Value, now: SimTime) -> Event {
-    let (process, key) = (u64::from(process), Some(Value::Int(i64::from(operation.key()))));
-    Event { process, kind, f: operation.function(), key, value, time: Some(now) }
+fn create_history_event(
+    process: u32,
+    operation: Operation,
+    kind: Kind,
+    value: Value,
+    now: SimTime,
+) -> Event {
+    let (process, key) = (
+        u64::from(process),
+        Some(Value::Int(i64::from(operation.key()))),
+    );
+    Event {
+        process,
+        kind,
+        f: operation.function(),
+        key,
+        value,
+        time: Some(now),
+    }
 }
 
 #[derive(Clone, Default, Debug)]
@@ -323,14 +431,25 @@ impl Lane {
         setup: &ClientSetup<S>,
         ctx: &mut ClientContext<P>,
     ) {
-        debug_assert!(self.operation.is_none(), "a lane has at most one open operation");
+        debug_assert!(
+            self.operation.is_none(),
+            "a lane has at most one open operation"
+        );
         self.operation = Some(operation);
         self.sequence += 1;
         self.request = RequestId::from_lane_and_number(self.index, request_number);
         self.route = router.start(setup.service.can_any_node_serve(operation), ctx.now());
-        if let Some((balancer, nodes)) = router.balancer.as_deref_mut().filter(|_| self.route.any_node) {
-            let request =
-                balancer.start_request(nodes, u64::from(operation.key()), ctx.now(), &mut ctx.random());
+        if let Some((balancer, nodes)) = router
+            .balancer
+            .as_deref_mut()
+            .filter(|_| self.route.any_node)
+        {
+            let request = balancer.start_request(
+                nodes,
+                u64::from(operation.key()),
+                ctx.now(),
+                &mut ctx.random(),
+            );
             self.route.set_target_node(request.server);
             self.balanced = Some(request);
         }
@@ -339,18 +458,29 @@ impl Lane {
     }
 
     /// If the operation needs a session, the client first opens a session.
-    fn send<P: Process, S: Service<P>>(&mut self, setup: &ClientSetup<S>, ctx: &mut ClientContext<P>) {
-        let Some(operation) = self.operation else { return };
-        let open = setup.service.open(operation).filter(|_| self.session.is_none());
+    fn send<P: Process, S: Service<P>>(
+        &mut self,
+        setup: &ClientSetup<S>,
+        ctx: &mut ClientContext<P>,
+    ) {
+        let Some(operation) = self.operation else {
+            return;
+        };
+        let open = setup
+            .service
+            .open(operation)
+            .filter(|_| self.session.is_none());
         let session = self.session.unwrap_or(self.default_session);
-        let request = open.unwrap_or_else(|| setup.service.request(session, self.sequence, operation));
+        let request =
+            open.unwrap_or_else(|| setup.service.request(session, self.sequence, operation));
         ctx.send(self.route.node, self.request, request);
         self.has_sent = true;
         ctx.set_timer(self.calculate_timer_id(RETRY), setup.config.retry);
     }
 
     fn choose_next_node(&mut self, nodes: u32) {
-        self.route.set_target_node(NodeId((self.route.last_chosen.0 + 1) % nodes));
+        self.route
+            .set_target_node(NodeId((self.route.last_chosen.0 + 1) % nodes));
         self.redirects = 0;
     }
 }
@@ -409,19 +539,37 @@ impl RequestRouter {
 
     #[inline]
     fn start(&mut self, any_node: bool, now: SimTime) -> OperationRoute {
-        let mut first = if any_node { self.preferred } else { self.leader };
+        let mut first = if any_node {
+            self.preferred
+        } else {
+            self.leader
+        };
         let is_due = any_node && now >= self.retry_nearest_at;
         if let Some(nearest) = self.nearest.filter(|nearest| is_due && *nearest != first) {
             self.retry_nearest_at = now + self.retry_nearest_after;
             first = nearest;
         }
-        OperationRoute { first, node: first, last_chosen: self.last_chosen, any_node }
+        OperationRoute {
+            first,
+            node: first,
+            last_chosen: self.last_chosen,
+            any_node,
+        }
     }
 
     /// If `is_answered` is false, the result of the operation is unknown.
     #[inline]
-    fn update_preferred_node_or_leader(&mut self, route: &OperationRoute, is_answered: bool, now: SimTime) {
-        let known = if route.any_node { &mut self.preferred } else { &mut self.leader };
+    fn update_preferred_node_or_leader(
+        &mut self,
+        route: &OperationRoute,
+        is_answered: bool,
+        now: SimTime,
+    ) {
+        let known = if route.any_node {
+            &mut self.preferred
+        } else {
+            &mut self.leader
+        };
         let is_back = route.any_node && is_answered && self.nearest == Some(route.node);
         if *known != route.first && !is_back {
             return; // Another operation has found a new node meanwhile.
@@ -444,7 +592,12 @@ mod tests {
     }
 
     /// Returns the node that receives the first request. The node `responder` responds.
-    fn find_first_contacted_node(router: &mut RequestRouter, any_node: bool, ms: u64, responder: u32) -> u32 {
+    fn find_first_contacted_node(
+        router: &mut RequestRouter,
+        any_node: bool,
+        ms: u64,
+        responder: u32,
+    ) -> u32 {
         let mut route = router.start(any_node, time_from_ms(ms));
         let first = route.node.0;
         route.set_target_node(NodeId(responder));
@@ -455,7 +608,8 @@ mod tests {
     #[test]
     fn client_keeps_the_leader_that_answered_first() {
         let mut router = RequestRouter::new(NodeId(0), false, SECOND);
-        let [mut quick, mut slow, mut unanswered] = [(); 3].map(|()| router.start(false, time_from_ms(0)));
+        let [mut quick, mut slow, mut unanswered] =
+            [(); 3].map(|()| router.start(false, time_from_ms(0)));
         quick.set_target_node(NodeId(2));
         slow.set_target_node(NodeId(1));
         unanswered.set_target_node(NodeId(4));
@@ -490,7 +644,11 @@ mod tests {
             1,
             "one operation tries the nearest node"
         );
-        assert_eq!(find_first_contacted_node(&mut router, true, 1_200, 2), 2, "the next one does not");
+        assert_eq!(
+            find_first_contacted_node(&mut router, true, 1_200, 2),
+            2,
+            "the next one does not"
+        );
         assert_eq!(
             find_first_contacted_node(&mut router, true, 2_100, 1),
             1,

@@ -16,26 +16,40 @@ pub const SECTION: Section = Section {
     doc: "Clients and their workload. Without `rate`, a client sends an operation, waits for the response, \
           and pauses (closed loop). With `rate`, clients start operations even if earlier operations are \
           unanswered (open loop).",
-    keys: concat_slices![WorkloadConfig::KEYS, CalmWorkload::KEYS, ClientBalancing::KEYS],
+    keys: concat_slices![
+        WorkloadConfig::KEYS,
+        CalmWorkload::KEYS,
+        ClientBalancing::KEYS
+    ],
 };
 
-const INSTANT: KeyKind = KeyKind::Duration { min: SimDuration::from_ns(1), max: LONGEST_RUN };
-const PAUSE: KeyKind = KeyKind::Duration { min: SimDuration::ZERO, max: LONGEST_RUN };
+const INSTANT: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ns(1),
+    max: LONGEST_RUN,
+};
+const PAUSE: KeyKind = KeyKind::Duration {
+    min: SimDuration::ZERO,
+    max: LONGEST_RUN,
+};
 const LONGEST_RUN: SimDuration = SimDuration::from_secs(1_000_000);
-const WAIT: KeyKind = KeyKind::Duration { min: SimDuration::from_ns(1), max: SimDuration::from_secs(3_600) };
+const WAIT: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ns(1),
+    max: SimDuration::from_secs(3_600),
+};
 const CLIENTS: KeyKind = KeyKind::count(0..=10_000, "clients");
 const SHARES: KeyKind = KeyKind::count(0..=1_000_000, "shares");
 
 settings! {
-    /// The clients and their workload. In new programs, override fields of [`WorkloadConfig::default`].
+    /// The clients and their workload. In new programs, override fields of
+    /// [`WorkloadConfig::default`].
     #[derive(Clone, PartialEq, Debug)]
     pub struct WorkloadConfig {
         /// Number of clients. Without `rate`, each client has one pending operation at a time.
         pub clients as count: u32 = 5, CLIENTS;
         /// Settings of the open loop, in which operations do not wait for earlier operations.
         pub open: Option<OpenLoop> => settings.has_key("rate").then(|| OpenLoop::read(settings)), OpenLoop::KEYS;
-        /// Pause of a client between a response and its next operation. The keys `think` and `rate` cannot
-        /// both be set.
+        /// Pause of a client between a response and its next operation. The keys `think` and `rate`
+        /// cannot both be set.
         pub think: Latency = "10ms";
         /// Number of keys that clients read and write.
         pub keys: u32 = 5, KeyKind::count(1..=1_000_000, "keys");
@@ -44,27 +58,31 @@ settings! {
         pub skew: f64 = 0.0, KeyKind::Float { min: 0.0, max: 10.0 };
         /// Ratio of reads, writes and compare-and-set operations.
         pub mix: Mix => Mix::read(settings), Mix::KEYS;
-        /// Number of read-only clients. The read-only clients have the lowest client ids. A read-only client
-        /// stays with a node that answers reads. Clients that write search for a node that accepts writes.
+        /// Number of read-only clients. The read-only clients have the lowest client ids. A
+        /// read-only client stays with a node that answers reads. Clients that write search for a
+        /// node that accepts writes.
         pub readers: u32 = 0, CLIENTS;
-        /// Time after which clients start no new operations, so that replicas can catch up. By default,
-        /// clients continue until the end of the run.
+        /// Time after which clients start no new operations, so that replicas can catch up. By
+        /// default, clients continue until the end of the run.
         pub until: Option<SimDuration> = None, INSTANT;
-        /// If true, clients read every key once after `until`, because a lost write could otherwise remain
-        /// undetected.
+        /// If true, clients read every key once after `until`, because a lost write could otherwise
+        /// remain undetected.
         pub reads_back as read_back: bool = false;
-        /// Pause between the end of the workload (`until`) and the final reads (`read_back`). If the final
-        /// reads start too early, a stale read from a lagging follower can look like a lost write.
+        /// Pause between the end of the workload (`until`) and the final reads (`read_back`). If
+        /// the final reads start too early, a stale read from a lagging follower can look like a
+        /// lost write.
         pub reads_back_after as read_back_after: SimDuration = "0s", PAUSE;
-        /// Time after which a client gives up an unanswered operation, counted from the operation's first
-        /// request. The history records an unanswered operation as `info`, because it may have taken effect.
+        /// Time after which a client gives up an unanswered operation, counted from the operation's
+        /// first request. The history records an unanswered operation as `info`, because it may
+        /// have taken effect.
         pub timeout: SimDuration = "2s", WAIT;
         /// Time after which a client repeats an unanswered request at another node.
         pub retry: SimDuration = "200ms", WAIT;
-        /// Node to which a client sends its first operation, and later all operations that do not need the
-        /// leader. With `by-turn` (the default), client i starts with node i. With `nearest`, a client starts
-        /// with the node that has the shortest round trip in `[topology]`. If the nearest node does not
-        /// answer, the client uses another node, and retries the nearest node once per `timeout`.
+        /// Node to which a client sends its first operation, and later all operations that do not
+        /// need the leader. With `by-turn` (the default), client i starts with node i. With
+        /// `nearest`, a client starts with the node that has the shortest round trip in
+        /// `[topology]`. If the nearest node does not answer, the client uses another node, and
+        /// retries the nearest node once per `timeout`.
         pub ask: Ask = Ask::ByTurn, KeyKind::Choice(&["by-turn", "nearest"]);
     }
     fn read(settings: &Settings) -> Self;
@@ -78,9 +96,10 @@ settings! {
         pub reads: u32 = 2, SHARES;
         /// Share of writes, relative to `reads` and `cas`. Every written value is unique.
         pub writes: u32 = 2, SHARES;
-        /// Share of compare-and-set operations, relative to `reads` and `writes`. A compare-and-set writes
-        /// a unique value if the key still has the value that the client last saw. With `rate`, clients do
-        /// not wait for responses, so a compare-and-set expects the value that the client last sent.
+        /// Share of compare-and-set operations, relative to `reads` and `writes`. A compare-and-set
+        /// writes a unique value if the key still has the value that the client last saw. With
+        /// `rate`, clients do not wait for responses, so a compare-and-set expects the value that
+        /// the client last sent.
         pub cas: u32 = 1, SHARES;
     }
     fn read(settings: &Settings) -> Self;
@@ -91,10 +110,10 @@ settings! {
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     #[non_exhaustive]
     pub struct CalmWorkload {
-        /// Share of the operations that clients start while the cluster is calm. The cluster is calm if all
-        /// nodes run, no link has a fault, and no fault has begun or ended for 300 ms. Instead of the other
-        /// operations, clients pause again. With `rate`, or with a `think` of 0, clients skip no operations.
-        /// The default is 1.
+        /// Share of the operations that clients start while the cluster is calm. The cluster is
+        /// calm if all nodes run, no link has a fault, and no fault has begun or ended for 300 ms.
+        /// Instead of the other operations, clients pause again. With `rate`, or with a `think` of
+        /// 0, clients skip no operations. The default is 1.
         pub calm_share: Probability = Probability::ALWAYS;
     }
 
@@ -105,12 +124,13 @@ settings! {
 settings! {
     /// The keys for [`Ask::Balanced`].
     struct ClientBalancing {
-        /// Load-balancing policy for operations that any node can serve, such as reads from followers and
-        /// requests to front ends. The key has no effect if only a leader serves requests. A retry goes to the
-        /// next node. The keys `balance` and `ask` cannot both be set. By default, a client stays with one node.
+        /// Load-balancing policy for operations that any node can serve, such as reads from
+        /// followers and requests to front ends. The key has no effect if only a leader serves
+        /// requests. A retry goes to the next node. The keys `balance` and `ask` cannot both be
+        /// set. By default, a client stays with one node.
         balance: Option<BalancingPolicy> = None;
-        /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls to 37 %. The
-        /// default is 10 s.
+        /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls
+        /// to 37 %. The default is 10 s.
         balance_decay: SimDuration = BalancingSettings::DEFAULT_DECAY, KeyKind::TIMEOUT;
     }
     fn read(settings: &Settings) -> Self;
@@ -128,7 +148,8 @@ impl Mix {
 pub enum Ask {
     /// Client i asks node i, modulo the number of nodes.
     ByTurn,
-    /// Client `i` asks the node at position `i % len` of the list, or node `i` if the list is empty.
+    /// Client `i` asks the node at position `i % len` of the list, or node `i` if the list is
+    /// empty.
     Nearest(Arc<[NodeId]>),
     /// A load balancer chooses the node for each operation that any node can serve.
     Balanced(BalancingSettings),
@@ -142,17 +163,25 @@ impl SettingType for Ask {
     }
 
     fn get(settings: &Settings, key: &str) -> Option<Self> {
-        if let ClientBalancing { balance: Some(policy), balance_decay } = ClientBalancing::read(settings) {
+        if let ClientBalancing {
+            balance: Some(policy),
+            balance_decay,
+        } = ClientBalancing::read(settings)
+        {
             let mut balancing = BalancingSettings::new(policy);
             balancing.decay = balance_decay;
             return Some(Ask::Balanced(balancing));
         }
-        Some(if settings.text(key)? == "nearest" { Ask::Nearest(Arc::default()) } else { Ask::ByTurn })
+        Some(if settings.text(key)? == "nearest" {
+            Ask::Nearest(Arc::default())
+        } else {
+            Ask::ByTurn
+        })
     }
 }
 
-/// The workload of a scenario without `[clients]`. `WorkloadConfig { clients: 3, ..Default::default() }`
-/// still compiles if a later version adds fields.
+/// The workload of a scenario without `[clients]`. `WorkloadConfig { clients: 3,
+/// ..Default::default() }` still compiles if a later version adds fields.
 impl Default for WorkloadConfig {
     fn default() -> Self {
         WorkloadConfig::read(&Settings::default())
@@ -184,13 +213,21 @@ impl WorkloadConfig {
             let message = "`ask` has no effect with `balance`: remove one of the two keys";
             return Err(KeyProblem::new("ask", message).conflicting_with("balance"));
         }
-        if policy != Some(BalancingPolicy::PeakEwma) && clients.is_set_by_scenario("balance_decay") {
+        if policy != Some(BalancingPolicy::PeakEwma) && clients.is_set_by_scenario("balance_decay")
+        {
             let message = "this key has no effect without `balance = \"peak-ewma\"`";
             return Err(KeyProblem::new("balance_decay", message).conflicting_with("balance"));
         }
-        let needs_rate = ["arrivals", "in_flight"].into_iter().find(|key| clients.is_set_by_scenario(key));
-        let Some(key) = needs_rate.filter(|_| config.open.is_none()) else { return Ok(config) };
-        Err(KeyProblem::new(key, "without `rate` each client has one operation at a time: set `rate`"))
+        let needs_rate = ["arrivals", "in_flight"]
+            .into_iter()
+            .find(|key| clients.is_set_by_scenario(key));
+        let Some(key) = needs_rate.filter(|_| config.open.is_none()) else {
+            return Ok(config);
+        };
+        Err(KeyProblem::new(
+            key,
+            "without `rate` each client has one operation at a time: set `rate`",
+        ))
     }
 
     /// Stores the list of nearest nodes if `ask` is [`Ask::Nearest`].

@@ -10,12 +10,13 @@ use crate::base::{Draw, HashTable};
 pub struct Generator {
     mix: Mix,
     keys: u32,
-    /// A random number x selects the first key with a cumulative weight above x. Without `skew`, there are no
-    /// weights.
+    /// A random number x selects the first key with a cumulative weight above x. Without `skew`,
+    /// there are no weights.
     cumulative_key_weights: Arc<[u64]>,
     /// Client `c` of `n` writes the values `c + n`, `c + 2n`, …
     value: i64,
-    /// Number of clients `n`. Consecutive values of a client differ by `n`, so all values are unique.
+    /// Number of clients `n`. Consecutive values of a client differ by `n`, so all values are
+    /// unique.
     stride: i64,
     /// A compare-and-set expects the latest value that the client has seen.
     seen: HashTable<u32, i64>,
@@ -33,9 +34,24 @@ impl Generator {
             seen: HashTable::new(),
         };
         (0..config.clients).map(move |client| {
-            let mix = if client < config.readers { Mix { reads: 1, writes: 0, cas: 0 } } else { config.mix };
-            assert!(mix.sum_operation_shares() > 0, "`mix` has no reads, writes or compare-and-sets");
-            Generator { mix, value: i64::from(client), ..first.clone() }
+            let mix = if client < config.readers {
+                Mix {
+                    reads: 1,
+                    writes: 0,
+                    cas: 0,
+                }
+            } else {
+                config.mix
+            };
+            assert!(
+                mix.sum_operation_shares() > 0,
+                "`mix` has no reads, writes or compare-and-sets"
+            );
+            Generator {
+                mix,
+                value: i64::from(client),
+                ..first.clone()
+            }
         })
     }
 
@@ -49,8 +65,15 @@ impl Generator {
         }
         self.value += self.stride;
         match self.seen.get(&key) {
-            Some(&old) if kind >= reads + writes => Operation::Cas { key, old, new: self.value },
-            _ => Operation::Write { key, value: self.value },
+            Some(&old) if kind >= reads + writes => Operation::Cas {
+                key,
+                old,
+                new: self.value,
+            },
+            _ => Operation::Write {
+                key,
+                value: self.value,
+            },
         }
     }
 
@@ -58,13 +81,17 @@ impl Generator {
         if self.cumulative_key_weights.is_empty() {
             return ((u128::from(word) * u128::from(self.keys)) >> 64) as u32;
         }
-        self.cumulative_key_weights.partition_point(|end| *end <= word).min(self.keys as usize - 1) as u32
+        self.cumulative_key_weights
+            .partition_point(|end| *end <= word)
+            .min(self.keys as usize - 1) as u32
     }
 
     /// Updates the known value of a key after a response.
     pub fn record_answer(&mut self, operation: Operation, answer: Answer) {
         match (operation, answer) {
-            (Operation::Read { key }, Answer::Value(Some(value))) => drop(self.seen.insert(key, value)),
+            (Operation::Read { key }, Answer::Value(Some(value))) => {
+                drop(self.seen.insert(key, value))
+            }
             (_, Answer::Written) => self.record_written_value(operation),
             _ => {}
         }
@@ -72,7 +99,11 @@ impl Generator {
 
     /// Records the value that `operation` writes.
     pub fn record_written_value(&mut self, operation: Operation) {
-        if let Operation::Write { key, value } | Operation::Cas { key, new: value, .. } = operation {
+        if let Operation::Write { key, value }
+        | Operation::Cas {
+            key, new: value, ..
+        } = operation
+        {
             self.seen.insert(key, value);
         }
     }
@@ -83,7 +114,9 @@ fn calculate_cumulative_key_weights(keys: u32, skew: f64) -> Arc<[u64]> {
     if skew == 0.0 {
         return Arc::default();
     }
-    let weights: Vec<f64> = (1..=keys).map(|rank| libm::pow(f64::from(rank), -skew)).collect();
+    let weights: Vec<f64> = (1..=keys)
+        .map(|rank| libm::pow(f64::from(rank), -skew))
+        .collect();
     let total: f64 = weights.iter().sum();
     let mut sum = 0.0;
     let end = |weight: f64| {
@@ -105,7 +138,11 @@ mod tests {
             think: Latency::ZERO,
             keys: 4,
             skew,
-            mix: Mix { reads: 1, writes: 1, cas: 2 },
+            mix: Mix {
+                reads: 1,
+                writes: 1,
+                cas: 2,
+            },
             readers: 0,
             until: None,
             reads_back: false,
@@ -119,9 +156,11 @@ mod tests {
 
     fn generate_operations(skew: f64) -> Vec<Operation> {
         let mut all = Vec::new();
-        for (client, mut generator) in Generator::create_generators(&create_workload_config(skew)).enumerate()
+        for (client, mut generator) in
+            Generator::create_generators(&create_workload_config(skew)).enumerate()
         {
-            let mut draws = RandomStream::new(Seed(1), RandomStreamId::Workload(ClientId(client as u32)));
+            let mut draws =
+                RandomStream::new(Seed(1), RandomStreamId::Workload(ClientId(client as u32)));
             for _ in 0..4_000 {
                 let operation = generator.next(&mut draws);
                 generator.record_written_value(operation);
@@ -134,8 +173,16 @@ mod tests {
     #[test]
     #[should_panic(expected = "`mix` has no reads, writes or compare-and-sets")]
     fn clients_without_operations_are_an_error() {
-        let mix = Mix { reads: 0, writes: 0, cas: 0 };
-        Generator::create_generators(&WorkloadConfig { mix, ..WorkloadConfig::default() }).next();
+        let mix = Mix {
+            reads: 0,
+            writes: 0,
+            cas: 0,
+        };
+        Generator::create_generators(&WorkloadConfig {
+            mix,
+            ..WorkloadConfig::default()
+        })
+        .next();
     }
 
     #[test]
@@ -157,13 +204,19 @@ mod tests {
     fn operations_follow_the_configured_distribution() {
         let share = |skew, key| {
             let all = generate_operations(skew);
-            all.iter().filter(|operation| operation.key() == key).count() as f64 / all.len() as f64
+            all.iter()
+                .filter(|operation| operation.key() == key)
+                .count() as f64
+                / all.len() as f64
         };
         assert!((share(0.0, 0) - 0.25).abs() < 0.02);
         // The weights of the keys are 1, 1/2, 1/3 and 1/4. Their sum is 25/12.
         assert!((share(1.0, 0) - 12.0 / 25.0).abs() < 0.02);
         assert!((share(1.0, 3) - 3.0 / 25.0).abs() < 0.02);
-        let reads = generate_operations(0.0).iter().filter(|op| matches!(op, Operation::Read { .. })).count();
+        let reads = generate_operations(0.0)
+            .iter()
+            .filter(|op| matches!(op, Operation::Read { .. }))
+            .count();
         assert!((reads as f64 / 12_000.0 - 0.25).abs() < 0.02);
     }
 }

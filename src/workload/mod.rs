@@ -1,7 +1,8 @@
 //! Clients and their operations.
 //!
-//! A [`ServiceClient`] sends requests. A [`Service`] translates operations into requests of a protocol. With an
-//! [`OperationSchedule`] and a [`Generator`], your own clients follow the settings in `[clients]`.
+//! A [`ServiceClient`] sends requests. A [`Service`] translates operations into requests of a
+//! protocol. With an [`OperationSchedule`] and a [`Generator`], your own clients follow the
+//! settings in `[clients]`.
 
 mod arrivals;
 mod client;

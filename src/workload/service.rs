@@ -6,9 +6,12 @@ use crate::base::{ClientId, NodeId, SimTime};
 use crate::history::{Function, Kind, Value};
 use crate::process::{Lineage, Payload, Process, RequestId};
 
-/// An operation on one key. `Cas` replaces the value `old` with `new`. `Propose` is for protocols such as
-/// single-decree Paxos, which decide one value for each key.
-#[expect(missing_docs, reason = "the names of the variants and fields say enough")]
+/// An operation on one key. `Cas` replaces the value `old` with `new`. `Propose` is for protocols
+/// such as single-decree Paxos, which decide one value for each key.
+#[expect(
+    missing_docs,
+    reason = "the names of the variants and fields say enough"
+)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Operation {
     Read { key: u32 },
@@ -73,12 +76,14 @@ impl Operation {
 
 /// Translates operations into a protocol's requests, and the protocol's responses into [`Reply`]s.
 pub trait Service<P: Process> {
-    /// Returns another operation if the protocol does not support `drawn`. `_number` is unique in the run.
+    /// Returns another operation if the protocol does not support `drawn`. `_number` is unique in
+    /// the run.
     fn offer(&self, drawn: Operation, _number: i64, _now: SimTime) -> Operation {
         drawn
     }
 
-    /// The request for `operation`. The operations of a session have the `sequence` numbers 1, 2, 3, …
+    /// The request for `operation`. The operations of a session have the `sequence` numbers 1, 2,
+    /// 3, …
     fn request(&self, session: u32, sequence: u32, operation: Operation) -> P::Request;
 
     /// Returns the request that opens a session, or `None` if the operation needs no session.
@@ -108,8 +113,8 @@ pub enum Reply {
     Elsewhere(Option<NodeId>),
 }
 
-/// A [`Service`] for protocols with the request type [`Operation`] and the response type [`Reply`]. See the
-/// [example](crate#test-your-own-protocol) of a register.
+/// A [`Service`] for protocols with the request type [`Operation`] and the response type [`Reply`].
+/// See the [example](crate#test-your-own-protocol) of a register.
 #[derive(Clone, Copy, Debug)]
 pub struct DirectService;
 
@@ -133,12 +138,13 @@ pub struct ClientRequest {
     pub operation: Operation,
 }
 
-/// The values of all keys. Each request takes effect only once, even if a client repeats the request. See the
-/// [example](crate::process::TwoRoles) of a server.
+/// The values of all keys. Each request takes effect only once, even if a client repeats the
+/// request. See the [example](crate::process::TwoRoles) of a server.
 #[derive(Clone, Default, Debug)]
 pub struct Registers {
     values: BTreeMap<u32, i64>,
-    /// Maps each client and [`RequestId::lane`] to the last write or compare-and-set, and its result.
+    /// Maps each client and [`RequestId::lane`] to the last write or compare-and-set, and its
+    /// result.
     latest: BTreeMap<(ClientId, u32), (RequestId, Answer)>,
     lineage: Lineage,
 }
@@ -150,16 +156,29 @@ impl Registers {
         &self.lineage
     }
 
-    /// Executes a request, or returns the earlier result of a repeated request. Reads change nothing, so a
-    /// restarted node need not repeat them.
-    pub fn execute(&mut self, ClientRequest { client, id, operation }: ClientRequest) -> Answer {
+    /// Executes a request, or returns the earlier result of a repeated request. Reads change
+    /// nothing, so a restarted node need not repeat them.
+    pub fn execute(
+        &mut self,
+        ClientRequest {
+            client,
+            id,
+            operation,
+        }: ClientRequest,
+    ) -> Answer {
         let lane = (client, id.lane());
         let answer = match operation {
             Operation::Read { key } => return Answer::Value(self.values.get(&key).copied()),
-            _ if self.latest.get(&lane).is_some_and(|(last, _)| *last >= id) => return self.latest[&lane].1,
-            Operation::Cas { key, old, .. } if self.values.get(&key) != Some(&old) => Answer::CasFailed,
+            _ if self.latest.get(&lane).is_some_and(|(last, _)| *last >= id) => {
+                return self.latest[&lane].1;
+            }
+            Operation::Cas { key, old, .. } if self.values.get(&key) != Some(&old) => {
+                Answer::CasFailed
+            }
             Operation::Write { key, value }
-            | Operation::Cas { key, new: value, .. }
+            | Operation::Cas {
+                key, new: value, ..
+            }
             | Operation::Propose { key, value } => {
                 self.values.insert(key, value);
                 self.lineage.add_write(key, value);
@@ -183,26 +202,54 @@ mod tests {
     fn repeated_request_takes_effect_once() {
         let mut registers = Registers::default();
         let mut execute = |client, id, operation| {
-            registers.execute(ClientRequest { client: ClientId(client), id: RequestId(id), operation })
+            registers.execute(ClientRequest {
+                client: ClientId(client),
+                id: RequestId(id),
+                operation,
+            })
         };
         execute(0, 1, Operation::Write { key: 3, value: 10 });
-        let cas = Operation::Cas { key: 3, old: 10, new: 11 };
-        assert_eq!([execute(0, 2, cas), execute(0, 2, cas)], [Answer::Written; 2]);
+        let cas = Operation::Cas {
+            key: 3,
+            old: 10,
+            new: 11,
+        };
+        assert_eq!(
+            [execute(0, 2, cas), execute(0, 2, cas)],
+            [Answer::Written; 2]
+        );
         assert_eq!(execute(1, 1, cas), Answer::CasFailed);
-        // A read must not block an earlier write that arrives late: restarted nodes replay only writes.
-        assert_eq!(execute(1, 3, Operation::Read { key: 3 }), Answer::Value(Some(11)));
-        assert_eq!(execute(1, 2, Operation::Write { key: 3, value: 12 }), Answer::Written);
+        // A read must not block an earlier write that arrives late: restarted nodes replay only
+        // writes.
+        assert_eq!(
+            execute(1, 3, Operation::Read { key: 3 }),
+            Answer::Value(Some(11))
+        );
+        assert_eq!(
+            execute(1, 2, Operation::Write { key: 3, value: 12 }),
+            Answer::Written
+        );
         execute(0, 1, Operation::Write { key: 3, value: 10 });
-        assert_eq!(execute(1, 3, Operation::Read { key: 3 }), Answer::Value(Some(12)));
+        assert_eq!(
+            execute(1, 3, Operation::Read { key: 3 }),
+            Answer::Value(Some(12))
+        );
     }
 
     #[test]
     fn proposals_complete_with_the_decided_value() {
         let proposal = Operation::Propose { key: 3, value: 7 };
         assert_eq!(
-            (proposal.key(), proposal.function(), proposal.invocation_value()),
+            (
+                proposal.key(),
+                proposal.function(),
+                proposal.invocation_value()
+            ),
             (3, Function::Propose, 7.into())
         );
-        assert_eq!(proposal.completion_event(Answer::Decided(9)), (Kind::Ok, 9.into()));
+        assert_eq!(
+            proposal.completion_event(Answer::Decided(9)),
+            (Kind::Ok, 9.into())
+        );
     }
 }

@@ -9,7 +9,11 @@ use atropos::scenario::{Scenario, Source, read};
 
 /// Parses a scenario, or returns the rendered error.
 fn scenario(text: &str) -> Result<Scenario, String> {
-    let source = Source { path: "promises.toml", name: "promises".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "promises.toml",
+        name: "promises".to_owned(),
+        text: text.as_bytes(),
+    };
     read(source, &registry::specs()).map_err(|found| found.render(false))
 }
 
@@ -20,7 +24,11 @@ fn run(text: &str) -> Outcome {
 }
 
 fn check<'o>(outcome: &'o Outcome, name: &str) -> &'o CheckResult {
-    outcome.checks.iter().find(|check| check.name == name).unwrap_or_else(|| panic!("no check {name}"))
+    outcome
+        .checks
+        .iter()
+        .find(|check| check.name == name)
+        .unwrap_or_else(|| panic!("no check {name}"))
 }
 
 const FAULTS: &str = r#"
@@ -46,14 +54,30 @@ fn raft_and_multi_paxos_satisfy_every_consistency_level() {
             "#
         ));
         let names: Vec<&str> = outcome.checks.iter().map(|check| check.name).collect();
-        for name in
-            ["linearizability", "sequential", "session", "linearizable-writes", "durability", "convergence"]
-        {
+        for name in [
+            "linearizability",
+            "sequential",
+            "session",
+            "linearizable-writes",
+            "durability",
+            "convergence",
+        ] {
             assert!(names.contains(&name), "{names:?}");
         }
-        assert_eq!(outcome.verdict, Verdict::Valid, "{protocol}: {:?}", outcome.checks);
+        assert_eq!(
+            outcome.verdict,
+            Verdict::Valid,
+            "{protocol}: {:?}",
+            outcome.checks
+        );
         assert!(outcome.operations.ok > 1_000);
-        let last = outcome.history.events.iter().filter_map(|event| event.time).max().unwrap();
+        let last = outcome
+            .history
+            .events
+            .iter()
+            .filter_map(|event| event.time)
+            .max()
+            .unwrap();
         assert!(last.as_ns() < 9_000_000_000, "clients stop at 8 s");
     }
 }
@@ -61,7 +85,12 @@ fn raft_and_multi_paxos_satisfy_every_consistency_level() {
 #[test]
 fn configured_levels_replace_linearizability() {
     let outcome = run("protocol = \"raft\"\nduration = \"2s\"\n[check]\nlevels = [\"causal\"]\n");
-    assert!(outcome.checks.iter().all(|check| check.name != "linearizability"));
+    assert!(
+        outcome
+            .checks
+            .iter()
+            .all(|check| check.name != "linearizability")
+    );
     assert_eq!(check(&outcome, "causal").verdict, Verdict::Valid);
 }
 
@@ -80,7 +109,10 @@ fn diverged_replicas_violate_convergence() {
         levels = ["convergence"]
         "#;
     // A fault that ended long before the end of the run does not excuse the difference.
-    for fault in ["", "[[faults]]\nkind = \"crash\"\ntarget = 0\nat = \"1s\"\nfor = \"100ms\"\n"] {
+    for fault in [
+        "",
+        "[[faults]]\nkind = \"crash\"\ntarget = 0\nat = \"1s\"\nfor = \"100ms\"\n",
+    ] {
         let outcome = run(&format!("{text}{fault}"));
         let found = check(&outcome, "convergence");
         let detail = found.detail.as_deref().unwrap_or_default();
@@ -93,7 +125,8 @@ fn diverged_replicas_violate_convergence() {
     }
 }
 
-/// The only supervisor has crashed, so no primary can be appointed and the replicas cannot converge.
+/// The only supervisor has crashed, so no primary can be appointed and the replicas cannot
+/// converge.
 #[test]
 fn convergence_is_unknown_without_supervisors() {
     let outcome = run(r#"
@@ -136,7 +169,9 @@ fn convergence_is_unknown_without_supervisors() {
 #[test]
 fn stale_reads_do_not_violate_durability() {
     let bug_scenario = include_str!("../../scenarios/bugs/raft/reads-unconfirmed.toml");
-    let outcome = run(&format!("{bug_scenario}\n[check]\nlevels = [\"linearizable\", \"durability\"]\n"));
+    let outcome = run(&format!(
+        "{bug_scenario}\n[check]\nlevels = [\"linearizable\", \"durability\"]\n"
+    ));
     assert_eq!(check(&outcome, "linearizability").verdict, Verdict::Invalid);
     assert_eq!(check(&outcome, "durability").verdict, Verdict::Valid);
 }
@@ -144,11 +179,16 @@ fn stale_reads_do_not_violate_durability() {
 /// Session guarantees are defined for registers only.
 #[test]
 fn session_level_is_unknown_for_consensus() {
-    let outcome =
-        run("protocol = \"paxos\"\nduration = \"2s\"\n[check]\nlevels = [\"linearizable\", \"session\"]\n");
+    let outcome = run("protocol = \"paxos\"\n\
+         duration = \"2s\"\n\
+         [check]\n\
+         levels = [\"linearizable\", \"session\"]\n");
     let found = check(&outcome, "session");
     assert_eq!(found.verdict, Verdict::Unknown);
-    assert_eq!(found.detail.as_deref(), Some("this check needs registers, but the model is consensus"));
+    assert_eq!(
+        found.detail.as_deref(),
+        Some("this check needs registers, but the model is consensus")
+    );
 }
 
 /// `raft/stale-reads` for `protocol`, shortened to ten seconds, with `more` appended.
@@ -157,22 +197,43 @@ fn stale(protocol: &str, more: &str) -> Scenario {
     let text = include_str!("../../scenarios/raft/stale-reads.toml");
     let text = text.replace("\"raft\"", &quoted).replace("[raft]", &header) + more;
     let scenario = scenario(&text).unwrap_or_else(|found| panic!("{found}"));
-    Scenario { duration: SimDuration::from_secs(10), ..scenario }
+    Scenario {
+        duration: SimDuration::from_secs(10),
+        ..scenario
+    }
 }
 
 #[test]
 fn stale_reads_are_checked_for_linearizable_writes() {
     for protocol in ["raft", "multi-paxos"] {
         let scenario = stale(protocol, "");
-        assert_eq!(scenario.promises, [ConsistencyPromise::LinearizableWrites], "{protocol}");
+        assert_eq!(
+            scenario.promises,
+            [ConsistencyPromise::LinearizableWrites],
+            "{protocol}"
+        );
         let outcome = registry::run(&scenario, Seed(1), &mut ());
-        assert_eq!(check(&outcome, "linearizable-writes").verdict, Verdict::Valid);
-        assert!(outcome.checks.iter().all(|check| check.name != "linearizability"));
-        assert_eq!(outcome.verdict, Verdict::Valid, "{protocol}: {:?}", outcome.checks);
+        assert_eq!(
+            check(&outcome, "linearizable-writes").verdict,
+            Verdict::Valid
+        );
+        assert!(
+            outcome
+                .checks
+                .iter()
+                .all(|check| check.name != "linearizability")
+        );
+        assert_eq!(
+            outcome.verdict,
+            Verdict::Valid,
+            "{protocol}: {:?}",
+            outcome.checks
+        );
     }
 }
 
-/// Stale reads satisfy `linearizable-writes` in every seed. Each of the other levels is violated in some seed.
+/// Stale reads satisfy `linearizable-writes` in every seed. Each of the other levels is violated in
+/// some seed.
 #[test]
 fn stale_reads_violate_all_levels_but_linearizable_writes() {
     let violated = [
@@ -183,7 +244,10 @@ fn stale_reads_violate_all_levels_but_linearizable_writes() {
         "writes-follow-reads",
         "durability",
     ];
-    let more = format!("\n[check]\nlevels = [\"linearizable-writes\", \"{}\"]\n", violated.join("\", \""));
+    let more = format!(
+        "\n[check]\nlevels = [\"linearizable-writes\", \"{}\"]\n",
+        violated.join("\", \"")
+    );
     let objects = Specification::new(ModelName::CasRegister, Value::Nil);
     for protocol in ["raft", "multi-paxos"] {
         let scenario = stale(protocol, &more);
@@ -191,26 +255,51 @@ fn stale_reads_violate_all_levels_but_linearizable_writes() {
         for seed in (0..50).map(Seed) {
             let outcome = registry::run(&scenario, seed, &mut ());
             let verdict = |level: &str| {
-                check(&outcome, ConsistencyPromise::from_name(level).unwrap().find_check_name()).verdict
+                check(
+                    &outcome,
+                    ConsistencyPromise::from_name(level)
+                        .unwrap()
+                        .find_check_name(),
+                )
+                .verdict
             };
-            assert_eq!(verdict("linearizable-writes"), Verdict::Valid, "{protocol} {seed}");
-            assert_eq!(verdict("linearizable"), Verdict::Invalid, "{protocol} {seed}");
+            assert_eq!(
+                verdict("linearizable-writes"),
+                Verdict::Valid,
+                "{protocol} {seed}"
+            );
+            assert_eq!(
+                verdict("linearizable"),
+                Verdict::Invalid,
+                "{protocol} {seed}"
+            );
             for (count, level) in invalid.iter_mut().zip(violated) {
                 *count += u32::from(verdict(level) == Verdict::Invalid);
             }
             let operations = outcome.history.operations().unwrap();
             let found = Staleness::of(&outcome.history, &operations, &objects).unwrap();
-            // Partitioned nodes keep answering, so reads are stale for longer than a heartbeat interval.
+            // Partitioned nodes keep answering, so reads are stale for longer than a heartbeat
+            // interval.
             let max_behind = found.worst.and_then(|worst| worst.time).unwrap();
-            let detail = format!("{protocol} {seed}: {} stale, {max_behind} behind", found.stale);
-            assert!(found.stale > 100 && max_behind > SimDuration::from_ms(200), "{detail}");
+            let detail = format!(
+                "{protocol} {seed}: {} stale, {max_behind} behind",
+                found.stale
+            );
+            assert!(
+                found.stale > 100 && max_behind > SimDuration::from_ms(200),
+                "{detail}"
+            );
             assert_eq!(found.impossible, 0, "{detail}");
         }
-        assert!(invalid.iter().all(|&count| count > 0), "{protocol}: {invalid:?}");
+        assert!(
+            invalid.iter().all(|&count| count > 0),
+            "{protocol}: {invalid:?}"
+        );
     }
 }
 
-/// Each node is partitioned from all others, so every read mode that needs a quorum or the leader blocks.
+/// Each node is partitioned from all others, so every read mode that needs a quorum or the leader
+/// blocks.
 #[test]
 fn isolated_nodes_answer_only_stale_reads() {
     let reads_on_isolated_nodes = |protocol: &str, reads: &str| {
@@ -228,14 +317,29 @@ fn isolated_nodes_answer_only_stale_reads() {
         let is_answer = |event: &&Event| (event.kind, &event.f) == (Kind::Ok, &Function::Read);
         // Operations from before the partition have completed by then.
         let since = SimTime::ZERO + SimDuration::from_ms(2_100);
-        outcome.history.events.iter().filter(is_answer).filter(|event| event.time >= Some(since)).count()
+        outcome
+            .history
+            .events
+            .iter()
+            .filter(is_answer)
+            .filter(|event| event.time >= Some(since))
+            .count()
     };
-    let others: [(&str, &[&str]); 2] =
-        [("raft", &["read-index", "log", "follower"]), ("multi-paxos", &["confirm", "slot"])];
+    let others: [(&str, &[&str]); 2] = [
+        ("raft", &["read-index", "log", "follower"]),
+        ("multi-paxos", &["confirm", "slot"]),
+    ];
     for (protocol, others) in others {
-        assert!(reads_on_isolated_nodes(protocol, "stale") > 500, "{protocol}");
+        assert!(
+            reads_on_isolated_nodes(protocol, "stale") > 500,
+            "{protocol}"
+        );
         for reads in others {
-            assert_eq!(reads_on_isolated_nodes(protocol, reads), 0, "{protocol} {reads}");
+            assert_eq!(
+                reads_on_isolated_nodes(protocol, reads),
+                0,
+                "{protocol} {reads}"
+            );
         }
     }
 }
@@ -252,10 +356,18 @@ fn write_applied_twice_is_invalid_with_stale_reads() {
     assert_eq!(found.verdict, Verdict::Invalid);
     // The detail refers to the violating event by its process and line in the history.
     let detail = found.detail.as_deref().unwrap();
-    let event = outcome.history.events.iter().position(|event| event.time == found.at).unwrap();
+    let event = outcome
+        .history
+        .events
+        .iter()
+        .position(|event| event.time == found.at)
+        .unwrap();
     let process = outcome.history.events[event].process;
     assert!(
-        detail.contains(&format!("by process {process} on key 0, completed in line {}", event + 1)),
+        detail.contains(&format!(
+            "by process {process} on key 0, completed in line {}",
+            event + 1
+        )),
         "{detail}"
     );
     assert_eq!(run(&bug_scenario.replace(bug, "")).verdict, Verdict::Valid);
@@ -266,8 +378,15 @@ fn write_applied_twice_is_invalid_with_stale_reads() {
 fn stale_reads_need_explicit_linearizable_level() {
     let text = |reads: &str, more: &str| {
         format!(
-            "protocol = \"raft\"\n[check]\nstop_at_violation = true\n{more}\n[raft]\nreads = \"{reads}\"\n\
-             [expect]\nverdict = \"valid\"\ncheck = \"linearizability\"\n"
+            "protocol = \"raft\"\n\
+             [check]\n\
+             stop_at_violation = true\n\
+             {more}\n\
+             [raft]\n\
+             reads = \"{reads}\"\n\
+             [expect]\n\
+             verdict = \"valid\"\n\
+             check = \"linearizability\"\n"
         )
     };
     let found = scenario(&text("stale", "")).unwrap_err();
@@ -275,7 +394,10 @@ fn stale_reads_need_explicit_linearizable_level() {
         found.contains("only violations of `linearizable` can stop a run: add it to `levels`"),
         "{found}"
     );
-    assert!(found.contains("add \"linearizable\" to `levels` under `[check]`"), "{found}");
+    assert!(
+        found.contains("add \"linearizable\" to `levels` under `[check]`"),
+        "{found}"
+    );
     assert!(scenario(&text("stale", "levels = [\"linearizable\"]")).is_ok());
     assert!(scenario(&text("follower", "")).is_ok());
 }

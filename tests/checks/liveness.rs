@@ -5,7 +5,8 @@ use atropos::check::Verdict;
 use atropos::registry;
 use atropos::scenario::{Source, read};
 
-/// All lasting faults that Raft tolerates. Without `[liveness] after` they would continue to the end of the run.
+/// All lasting faults that Raft tolerates. Without `[liveness] after` they would continue to the
+/// end of the run.
 const LASTING_FAULTS: &str = r#"
 duration = "22s"
 [clients]
@@ -94,8 +95,14 @@ fn cluster_recovers_after_all_faults_are_cleared() {
     for core in ["", "core = 1.0"] {
         for seed in 0..12 {
             let outcome = run(&LASTING_FAULTS.replace("CORE", core), seed);
-            assert_eq!(judged(&outcome), (Verdict::Valid, ""), "seed {seed} {core}: {:?}", outcome.checks);
-            let late = |event: &&atropos::history::Event| event.time.unwrap().as_ns() > 16_000_000_000;
+            assert_eq!(
+                judged(&outcome),
+                (Verdict::Valid, ""),
+                "seed {seed} {core}: {:?}",
+                outcome.checks
+            );
+            let late =
+                |event: &&atropos::history::Event| event.time.unwrap().as_ns() > 16_000_000_000;
             let ok = outcome
                 .history
                 .events
@@ -124,15 +131,27 @@ until = "8s"
 after = "8s"
 within = "5s"
 "#;
-    let failed =
-        (0..20).map(|seed| run(text, seed)).find(|outcome| outcome.verdict == Verdict::Invalid).unwrap();
+    let failed = (0..20)
+        .map(|seed| run(text, seed))
+        .find(|outcome| outcome.verdict == Verdict::Invalid)
+        .unwrap();
     let (verdict, detail) = judged(&failed);
     assert_eq!(verdict, Verdict::Invalid);
-    assert!(detail.contains("got a response within 5s") && detail.contains("\nn4 "), "{detail}");
-    assert!(detail.contains("has no leader") || detail.contains("is a candidate"), "{detail}");
+    assert!(
+        detail.contains("got a response within 5s") && detail.contains("\nn4 "),
+        "{detail}"
+    );
+    assert!(
+        detail.contains("has no leader") || detail.contains("is a candidate"),
+        "{detail}"
+    );
     let sound = text.replace("\"raft/stands-once\"", "");
     for seed in 0..20 {
-        assert_eq!(judged(&run(&sound, seed)), (Verdict::Valid, ""), "seed {seed}");
+        assert_eq!(
+            judged(&run(&sound, seed)),
+            (Verdict::Valid, ""),
+            "seed {seed}"
+        );
     }
 }
 
@@ -141,20 +160,44 @@ within = "5s"
 fn liveness_is_checked_after_the_last_scheduled_fault() {
     let text = |after: &str| {
         format!(
-            "duration = \"40s\"\n{after}[[faults]]\nkind = \"crash\"\ntarget = \"leader\"\nevery = \"1s\"\nfor = \"2s\"\nuntil = \"10s\"\n"
+            "duration = \"40s\"\n\
+             {after}[[faults]]\n\
+             kind = \"crash\"\n\
+             target = \"leader\"\n\
+             every = \"1s\"\n\
+             for = \"2s\"\n\
+             until = \"10s\"\n"
         )
     };
     assert_eq!(judged(&run(&text(""), 1)), (Verdict::Valid, ""));
-    assert_eq!(judged(&run(&text("[network]\nloss = 0.01\n"), 1)), (Verdict::Valid, ""));
-    assert_eq!(judged(&run(&text("[network]\nloss = 0.2\n"), 1)), (Verdict::Valid, ""));
-    assert_eq!(judged(&run(&text("").replace("40s", "15s"), 1)), (Verdict::Valid, ""));
-    assert_eq!(judged(&run("duration = \"20s\"", 1)), (Verdict::Valid, ""), "no faults");
+    assert_eq!(
+        judged(&run(&text("[network]\nloss = 0.01\n"), 1)),
+        (Verdict::Valid, "")
+    );
+    assert_eq!(
+        judged(&run(&text("[network]\nloss = 0.2\n"), 1)),
+        (Verdict::Valid, "")
+    );
+    assert_eq!(
+        judged(&run(&text("").replace("40s", "15s"), 1)),
+        (Verdict::Valid, "")
+    );
+    assert_eq!(
+        judged(&run("duration = \"20s\"", 1)),
+        (Verdict::Valid, ""),
+        "no faults"
+    );
 }
 
 #[test]
 fn liveness_is_not_checked_without_a_quorum() {
     let crash = |target: &str| {
-        run(&format!("duration = \"40s\"\n[[faults]]\nkind = \"crash\"\nat = \"5s\"\ntarget = {target}\n"), 3)
+        run(
+            &format!(
+                "duration = \"40s\"\n[[faults]]\nkind = \"crash\"\nat = \"5s\"\ntarget = {target}\n"
+            ),
+            3,
+        )
     };
     let all = "operations need 3 of the voting members n0, n1, n2, n3 and n4, and ";
     let crashed = format!("{all}n0 has crashed, n2 has crashed, n4 has crashed; ");
@@ -162,7 +205,12 @@ fn liveness_is_not_checked_without_a_quorum() {
     assert_eq!(judged(&crash("[0, 2]")), (Verdict::Valid, ""));
 
     let cut = |shape: &str| {
-        run(&format!("duration = \"40s\"\n[[faults]]\nkind = \"partition\"\nat = \"5s\"\n{shape}\n"), 3)
+        run(
+            &format!(
+                "duration = \"40s\"\n[[faults]]\nkind = \"partition\"\nat = \"5s\"\n{shape}\n"
+            ),
+            3,
+        )
     };
     let shapes = [
         ("groups = [[0, 1], [2, 3], [4]]", "n0 and n1"),
@@ -173,24 +221,35 @@ fn liveness_is_not_checked_without_a_quorum() {
     for (shape, connected) in shapes {
         let outcome = cut(shape);
         let why = why_not(&outcome);
-        let expected =
-            format!("{members}; there is a partition, and the largest connected group is {connected}");
+        let expected = format!(
+            "{members}; there is a partition, and the largest connected group is {connected}"
+        );
         assert!(why.starts_with(&expected), "{shape}: {why}");
     }
-    assert_eq!(judged(&cut("groups = [[0, 1], [2, 3, 4]]")), (Verdict::Valid, ""));
+    assert_eq!(
+        judged(&cut("groups = [[0, 1], [2, 3, 4]]")),
+        (Verdict::Valid, "")
+    );
 
     let lost = run(
-        "duration = \"40s\"\nnodes = 3\n[[faults]]\nkind = \"replace\"\nat = \"5s\"\ntarget = [0, 1]\n",
+        "duration = \"40s\"\n\
+         nodes = 3\n\
+         [[faults]]\n\
+         kind = \"replace\"\n\
+         at = \"5s\"\n\
+         target = [0, 1]\n",
         3,
     );
     let why = why_not(&lost);
     assert!(
-        why.contains("n0 and n2, and n0 has stopped") || why.contains("n0 has stopped, n1 has stopped"),
+        why.contains("n0 and n2, and n0 has stopped")
+            || why.contains("n0 has stopped, n1 has stopped"),
         "{why}"
     );
 }
 
-/// A slow node or link also delays the work queued behind it. Clearing the fault must release that queue.
+/// A slow node or link also delays the work queued behind it. Clearing the fault must release that
+/// queue.
 #[test]
 fn clearing_slow_faults_releases_delayed_work() {
     let slow_node = "kind = \"slow_node\"\ntarget = \"all\"\nservice_time = \"1h\"\nfor = \"1h\"";
@@ -205,7 +264,15 @@ fn clearing_slow_faults_releases_delayed_work() {
         (narrow, "bandwidth = 1000000"),
     ] {
         let text = format!(
-            "duration = \"25s\"\n[network]\n{network}\n[liveness]\nafter = \"10s\"\nwithin = \"10s\"\n[[faults]]\nat = \"2s\"\n{fault}\n"
+            "duration = \"25s\"\n\
+             [network]\n\
+             {network}\n\
+             [liveness]\n\
+             after = \"10s\"\n\
+             within = \"10s\"\n\
+             [[faults]]\n\
+             at = \"2s\"\n\
+             {fault}\n"
         );
         for seed in 0..3 {
             assert_eq!(judged(&run(&text, seed)), (Verdict::Valid, ""), "{fault}");
@@ -224,7 +291,15 @@ fn liveness_waits_for_work_delayed_by_past_faults() {
         "kind = \"degrade\"\nreorder = 1.0\nreorder_by = \"50s\"",
     ] {
         let text = format!(
-            "duration = \"80s\"\n[network]\nfifo = true\n[disk]\nsync = \"0.5ms\"\n[[faults]]\nat = \"2s\"\nfor = \"1s\"\n{fault}\n"
+            "duration = \"80s\"\n\
+             [network]\n\
+             fifo = true\n\
+             [disk]\n\
+             sync = \"0.5ms\"\n\
+             [[faults]]\n\
+             at = \"2s\"\n\
+             for = \"1s\"\n\
+             {fault}\n"
         );
         assert_eq!(judged(&run(&text, 1)), (Verdict::Valid, ""), "{fault}");
     }
@@ -234,12 +309,23 @@ fn liveness_waits_for_work_delayed_by_past_faults() {
 fn liveness_needs_clients_that_retry_on_other_nodes() {
     let run = |clients: &str| {
         let text = format!(
-            "nodes = 21\nduration = \"90s\"\n[clients]\ncount = 20\n{clients}\n[[faults]]\nkind = \"crash\"\ntarget = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]\nat = \"2s\"\n"
+            "nodes = 21\n\
+             duration = \"90s\"\n\
+             [clients]\n\
+             count = 20\n\
+             {clients}\n\
+             [[faults]]\n\
+             kind = \"crash\"\n\
+             target = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]\n\
+             at = \"2s\"\n"
         );
         run(&text, 1)
     };
     // A client may try all ten crashed nodes first.
-    assert_eq!(judged(&run("timeout = \"1s\"\nretry = \"900ms\"")), (Verdict::Valid, ""));
+    assert_eq!(
+        judged(&run("timeout = \"1s\"\nretry = \"900ms\"")),
+        (Verdict::Valid, "")
+    );
     // With `retry` = `timeout` a client never tries a second node.
     assert!(
         why_not(&run("timeout = \"1s\"\nretry = \"1s\""))
@@ -270,7 +356,11 @@ isolate = "region:eu"
 at = "2s"
 "#;
     for seed in 0..3 {
-        assert_eq!(judged(&run(text, seed)), (Verdict::Valid, ""), "seed {seed}");
+        assert_eq!(
+            judged(&run(text, seed)),
+            (Verdict::Valid, ""),
+            "seed {seed}"
+        );
     }
 }
 
@@ -294,7 +384,11 @@ until = "5s"
     };
     assert_eq!(judged(&run(&text(20), 1)), (Verdict::Valid, ""));
     let text = format!("protocol = \"raft\"\n{}", text(15));
-    let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
     let found = read(source, &registry::specs()).unwrap_err().render(false);
     assert!(found.contains("(faults may last until"), "{found}");
 }
@@ -320,6 +414,10 @@ at = "5s"
 back = "4500ms"
 "#;
     for seed in 0..5 {
-        assert_eq!(judged(&run(text, seed)), (Verdict::Valid, ""), "seed {seed}");
+        assert_eq!(
+            judged(&run(text, seed)),
+            (Verdict::Valid, ""),
+            "seed {seed}"
+        );
     }
 }

@@ -17,7 +17,11 @@ pub(crate) fn run_any(text: &str, seed: u64) -> Outcome {
 }
 
 pub(crate) fn read_scenario(text: &str) -> Scenario {
-    let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
     read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)))
 }
 
@@ -29,12 +33,18 @@ pub(crate) fn assert_live(outcome: &Outcome, context: &str) {
 /// The check and the kind of the first violation, such as `liveness/no-leader`.
 #[track_caller]
 pub(crate) fn failure_kind(outcome: &Outcome) -> String {
-    let cause = outcome.cause().unwrap_or_else(|| panic!("{:?} {:?}", outcome.checks, outcome.not_judged));
+    let cause = outcome
+        .cause()
+        .unwrap_or_else(|| panic!("{:?} {:?}", outcome.checks, outcome.not_judged));
     cause.name_failure_kind()
 }
 
 fn liveness(outcome: &Outcome) -> &CheckResult {
-    let check = outcome.checks.iter().chain(&outcome.not_judged).find(|check| check.name == LIVENESS);
+    let check = outcome
+        .checks
+        .iter()
+        .chain(&outcome.not_judged)
+        .find(|check| check.name == LIVENESS);
     check.unwrap_or_else(|| panic!("{:?}", outcome.checks))
 }
 
@@ -47,6 +57,12 @@ pub(crate) fn judged(outcome: &Outcome) -> (Verdict, &str) {
 /// The reason why liveness was not checked.
 pub(crate) fn why_not(outcome: &Outcome) -> &str {
     let (verdict, detail) = judged(outcome);
-    assert_eq!((verdict, outcome.was_liveness_checked()), (Verdict::Valid, false), "{detail}");
-    detail.strip_prefix("not judged, because ").unwrap_or_else(|| panic!("{detail}"))
+    assert_eq!(
+        (verdict, outcome.was_liveness_checked()),
+        (Verdict::Valid, false),
+        "{detail}"
+    );
+    detail
+        .strip_prefix("not judged, because ")
+        .unwrap_or_else(|| panic!("{detail}"))
 }

@@ -1,4 +1,5 @@
-//! The losses that a history proves, compared with their definition and with a register that knows its losses.
+//! The losses that a history proves, compared with their definition and with a register that knows
+//! its losses.
 
 use std::collections::BTreeSet;
 
@@ -7,19 +8,33 @@ use atropos::check::{ModelName, ProvenLosses, Specification};
 use atropos::history::{Completion, Event, Function, History, HistoryOperation, Kind, Value};
 
 fn prove(operations: &[HistoryOperation]) -> ProvenLosses {
-    ProvenLosses::of(operations, &Specification::new(ModelName::CasRegister, Value::Nil)).unwrap()
+    ProvenLosses::of(
+        operations,
+        &Specification::new(ModelName::CasRegister, Value::Nil),
+    )
+    .unwrap()
 }
 
 fn create_event(process: u64, kind: Kind, f: &Function, value: &Value) -> Event {
-    Event { process, kind, f: f.clone(), key: None, value: value.clone(), time: None }
+    Event {
+        process,
+        kind,
+        f: f.clone(),
+        key: None,
+        value: value.clone(),
+        time: None,
+    }
 }
 
-/// Parses operations that run one by one: `w1` writes, `r1` reads, `c1,2` swaps. `?` marks info, `!` fail.
+/// Parses operations that run one by one: `w1` writes, `r1` reads, `c1,2` swaps. `?` marks info,
+/// `!` fail.
 fn parse(text: &str) -> Vec<HistoryOperation> {
     let mut events = Vec::new();
     for (process, word) in (0..).zip(text.split(' ')) {
         let numbers = word[1..].trim_end_matches(['?', '!']).split(',');
-        let numbers: Vec<Value> = numbers.map(|number| Value::Int(number.parse().unwrap())).collect();
+        let numbers: Vec<Value> = numbers
+            .map(|number| Value::Int(number.parse().unwrap()))
+            .collect();
         let (f, input, output) = match &word[..1] {
             "w" => (Function::Write, numbers[0].clone(), numbers[0].clone()),
             "r" => (Function::Read, Value::Nil, numbers[0].clone()),
@@ -53,17 +68,23 @@ fn rollbacks_count_and_stale_reads_do_not() {
     ];
     for (text, lost, dirty_reads) in cases {
         let found = prove(&parse(text));
-        assert_eq!((&found.lost[..], &found.dirty_reads[..]), (lost, dirty_reads), "{text}");
+        assert_eq!(
+            (&found.lost[..], &found.dirty_reads[..]),
+            (lost, dirty_reads),
+            "{text}"
+        );
     }
 }
 
-/// Three clients use a register that sometimes rolls back. Returns the history and the rolled-back values.
+/// Three clients use a register that sometimes rolls back. Returns the history and the rolled-back
+/// values.
 fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSet<Value>) {
     let mut draws = RandomStream::new(Seed(seed), RandomStreamId::Network);
     let mut log = vec![Value::Nil];
     let mut rolled_back = BTreeSet::new();
     let mut events = Vec::new();
-    // The open operation of each client, and its completion as soon as the register has executed it.
+    // The open operation of each client, and its completion as soon as the register has executed
+    // it.
     let mut clients: [Option<(Event, Option<Event>)>; 3] = [None, None, None];
 
     for step in 0..90 {
@@ -78,7 +99,9 @@ fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSe
             None => {
                 let (f, input) = match draws.below(5) {
                     0 | 1 => (Function::Read, Value::Nil),
-                    2 if !current.is_nil() => (Function::Cas, Value::new_pair(current, Value::Int(step))),
+                    2 if !current.is_nil() => {
+                        (Function::Cas, Value::new_pair(current, Value::Int(step)))
+                    }
                     _ => (Function::Write, Value::Int(step)),
                 };
                 let invocation = create_event(process, Kind::Invoke, &f, &input);
@@ -87,10 +110,18 @@ fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSe
             }
             Some((invocation, None)) => {
                 let mut completion = invocation.clone();
-                completion.kind = if draws.below(6) == 0 { Kind::Info } else { Kind::Ok };
+                completion.kind = if draws.below(6) == 0 {
+                    Kind::Info
+                } else {
+                    Kind::Ok
+                };
                 match (&invocation.f, invocation.value.as_pair()) {
                     (Function::Read, _) => {
-                        let lag = if has_stale_reads { draws.below(3) as usize } else { 0 };
+                        let lag = if has_stale_reads {
+                            draws.below(3) as usize
+                        } else {
+                            0
+                        };
                         completion.value = log[(log.len() - 1).saturating_sub(lag)].clone();
                     }
                     (_, Some((old, _))) if *old != current => completion.kind = Kind::Fail,
@@ -109,46 +140,75 @@ fn simulate(seed: u64, has_stale_reads: bool) -> (Vec<HistoryOperation>, BTreeSe
 }
 
 fn written(operation: &HistoryOperation) -> Option<&Value> {
-    let value = operation.input.as_pair().map_or(&operation.input, |(_, new)| new);
+    let value = operation
+        .input
+        .as_pair()
+        .map_or(&operation.input, |(_, new)| new);
     (operation.f != Function::Read && operation.outcome != Completion::Fail).then_some(value)
 }
 
 fn seen(operation: &HistoryOperation) -> Option<&Value> {
-    let value = operation.input.as_pair().map_or(&operation.output, |(old, _)| old);
+    let value = operation
+        .input
+        .as_pair()
+        .map_or(&operation.output, |(old, _)| old);
     (operation.f != Function::Write && operation.outcome == Completion::Ok).then_some(value)
 }
 
-/// The definition of the module documentation, without any data structure. The initial value has the time -1.
+/// The definition of the module documentation, without any data structure. The initial value has
+/// the time -1.
 struct Oracle<'o>(&'o [HistoryOperation]);
 
 impl Oracle<'_> {
     fn start(&self, value: &Value) -> i64 {
-        self.0.iter().find(|write| written(write) == Some(value)).map_or(-1, |write| write.invoked as i64)
+        self.0
+            .iter()
+            .find(|write| written(write) == Some(value))
+            .map_or(-1, |write| write.invoked as i64)
     }
 
     fn confirmation(&self, value: &Value) -> i64 {
         let is_evidence = |one: &&HistoryOperation| {
             seen(one) == Some(value) || written(one) == Some(value) && one.outcome == Completion::Ok
         };
-        let first = self.0.iter().filter(is_evidence).filter_map(|one| one.returned).min();
-        if value.is_nil() { -1 } else { first.map_or(i64::MAX, |event| event as i64) }
+        let first = self
+            .0
+            .iter()
+            .filter(is_evidence)
+            .filter_map(|one| one.returned)
+            .min();
+        if value.is_nil() {
+            -1
+        } else {
+            first.map_or(i64::MAX, |event| event as i64)
+        }
     }
 
-    /// Returns true if an operation that satisfies `when` sees `value`, or a successor by compare-and-set.
+    /// Returns true if an operation that satisfies `when` sees `value`, or a successor by
+    /// compare-and-set.
     fn is_seen(&self, value: &Value, when: &dyn Fn(&HistoryOperation) -> bool) -> bool {
         self.0.iter().any(|one| {
-            let swap = one.input.as_pair().filter(|(old, _)| *old == value && written(one).is_some());
-            seen(one) == Some(value) && when(one) || swap.is_some_and(|(_, new)| self.is_seen(new, when))
+            let swap = one
+                .input
+                .as_pair()
+                .filter(|(old, _)| *old == value && written(one).is_some());
+            seen(one) == Some(value) && when(one)
+                || swap.is_some_and(|(_, new)| self.is_seen(new, when))
         })
     }
 
     fn list_earlier_values(&self, read: &HistoryOperation) -> impl Iterator<Item = &Value> {
         let start = read.invoked as i64;
-        self.0.iter().filter_map(written).filter(move |value| self.confirmation(value) < start)
+        self.0
+            .iter()
+            .filter_map(written)
+            .filter(move |value| self.confirmation(value) < start)
     }
 
     fn is_stale(&self, read: &HistoryOperation) -> bool {
-        let Some(returned) = seen(read) else { return false };
+        let Some(returned) = seen(read) else {
+            return false;
+        };
         self.list_earlier_values(read).any(|value| {
             self.start(value) > self.confirmation(returned)
                 && self.is_seen(value, &|later| Some(later.invoked) > read.returned)
@@ -160,15 +220,26 @@ impl Oracle<'_> {
         let mut rolled_back = BTreeSet::new();
 
         for (index, read) in self.0.iter().enumerate() {
-            let is_final = self.0[index..].iter().all(|later| later.f == Function::Read);
+            let is_final = self.0[index..]
+                .iter()
+                .all(|later| later.f == Function::Read);
             let is_witness = trusts_reads || is_final || read.f == Function::Cas;
-            let Some(returned) = seen(read).filter(|_| is_witness) else { continue };
+            let Some(returned) = seen(read).filter(|_| is_witness) else {
+                continue;
+            };
 
-            let survives = |value: &&Value| self.is_seen(value, &|other| other.returned > Some(read.invoked));
-            let survivors: Vec<_> =
-                self.list_earlier_values(read).filter(survives).chain([returned]).collect();
-            let is_newer =
-                |value: &&Value| survivors.iter().all(|old| self.start(value) > self.confirmation(old));
+            let survives =
+                |value: &&Value| self.is_seen(value, &|other| other.returned > Some(read.invoked));
+            let survivors: Vec<_> = self
+                .list_earlier_values(read)
+                .filter(survives)
+                .chain([returned])
+                .collect();
+            let is_newer = |value: &&Value| {
+                survivors
+                    .iter()
+                    .all(|old| self.start(value) > self.confirmation(old))
+            };
             rolled_back.extend(self.list_earlier_values(read).filter(is_newer));
         }
         rolled_back
@@ -183,13 +254,16 @@ fn proven_losses_equal_their_definition() {
         let oracle = Oracle(&operations);
         let rolled_back = oracle.list_rolled_back_values();
         let select = |access: fn(&HistoryOperation) -> Option<&Value>| -> Vec<usize> {
-            let successful = (0..operations.len()).filter(|&at| operations[at].outcome == Completion::Ok);
+            let successful =
+                (0..operations.len()).filter(|&at| operations[at].outcome == Completion::Ok);
             successful
                 .filter(|&at| access(&operations[at]).is_some_and(|one| rolled_back.contains(one)))
                 .collect()
         };
 
-        let writes = operations.iter().filter(|one| one.outcome == Completion::Ok && written(one).is_some());
+        let writes = operations
+            .iter()
+            .filter(|one| one.outcome == Completion::Ok && written(one).is_some());
         let expected = ProvenLosses {
             acknowledged: writes.count() as u64,
             lost: select(written),
@@ -209,8 +283,15 @@ fn proven_losses_are_real_if_reads_are_current() {
         let found = prove(&operations);
 
         let lost = found.lost.iter().map(|&write| written(&operations[write]));
-        let dirty = found.dirty_reads.iter().map(|&read| seen(&operations[read]));
-        assert!(lost.chain(dirty).all(|value| rolled_back.contains(value.unwrap())), "seed {seed}");
+        let dirty = found
+            .dirty_reads
+            .iter()
+            .map(|&read| seen(&operations[read]));
+        assert!(
+            lost.chain(dirty)
+                .all(|value| rolled_back.contains(value.unwrap())),
+            "seed {seed}"
+        );
         proven += found.lost.len();
     }
     assert!(proven > 1_000, "{proven}");

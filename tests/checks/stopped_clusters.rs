@@ -1,9 +1,11 @@
-//! The liveness check finds stalled clusters with any members and clients. It accepts clusters that lack a quorum.
+//! The liveness check finds stalled clusters with any members and clients. It accepts clusters that
+//! lack a quorum.
 
 use crate::liveness_check::{failure_kind, judged, run, run_any, why_not};
 use atropos::check::Verdict;
 
-/// Two of five nodes crash, the leader among them. The planted bug can prevent the other three from electing a leader.
+/// Two of five nodes crash, the leader among them. The planted bug can prevent the other three from
+/// electing a leader.
 const STALLED: &str = r#"
 nodes = 5
 bugs = ["raft/keeps-leader-as-pre-candidate"]
@@ -28,7 +30,9 @@ at = "2s"
 
 /// The number of seeds that violate liveness.
 fn violations(text: &str, seeds: u64) -> usize {
-    (0..seeds).filter(|seed| judged(&run(text, *seed)).0 == Verdict::Invalid).count()
+    (0..seeds)
+        .filter(|seed| judged(&run(text, *seed)).0 == Verdict::Invalid)
+        .count()
 }
 
 #[test]
@@ -36,11 +40,26 @@ fn cluster_without_leader_is_invalid_after_18_seconds() {
     let text = format!("duration = \"20s\"\n{STALLED}[clients]\ncount = 2\nthink = \"50ms\"\n");
     let outcome = run(&text, 0);
     let (verdict, detail) = judged(&outcome);
-    assert_eq!((verdict, outcome.verdict), (Verdict::Invalid, Verdict::Invalid));
-    assert_eq!(outcome.causes.last().unwrap().name_failure_kind(), "liveness/no-leader");
-    assert!(detail.contains("\nn0 has crashed\nn1 has crashed\nn2 is a pre-candidate"), "{detail}");
+    assert_eq!(
+        (verdict, outcome.verdict),
+        (Verdict::Invalid, Verdict::Invalid)
+    );
+    assert_eq!(
+        outcome.causes.last().unwrap().name_failure_kind(),
+        "liveness/no-leader"
+    );
+    assert!(
+        detail.contains("\nn0 has crashed\nn1 has crashed\nn2 is a pre-candidate"),
+        "{detail}"
+    );
     // Without the bug, votes are split as often, but a leader is eventually elected.
-    assert_eq!(violations(&text.replace("\"raft/keeps-leader-as-pre-candidate\"", ""), 40), 0);
+    assert_eq!(
+        violations(
+            &text.replace("\"raft/keeps-leader-as-pre-candidate\"", ""),
+            40
+        ),
+        0
+    );
 }
 
 /// Rare message loss does not excuse a cluster without a leader.
@@ -51,7 +70,14 @@ fn stalled_cluster_is_found_despite_message_loss() {
         let text = format!("duration = \"40s\"\n{text}[clients]\nthink = \"50ms\"\n");
         let stalled = violations(&text, 12);
         assert!(stalled > 0 && stalled < 12, "{loss}: {stalled}");
-        assert_eq!(violations(&text.replace("\"raft/keeps-leader-as-pre-candidate\"", ""), 12), 0, "{loss}");
+        assert_eq!(
+            violations(
+                &text.replace("\"raft/keeps-leader-as-pre-candidate\"", ""),
+                12
+            ),
+            0,
+            "{loss}"
+        );
     }
 }
 
@@ -78,19 +104,31 @@ fn stalled_cluster_is_found_with_any_client_settings() {
 fn liveness_does_not_require_spare_nodes_or_learners() {
     let crash = |more: &str, target: &str| {
         let text = format!(
-            "duration = \"20s\"\n[raft]\nvoters = 3\n{more}[[faults]]\nkind = \"crash\"\ntarget = {target}\nat = \"5s\"\n"
+            "duration = \"20s\"\n\
+             [raft]\n\
+             voters = 3\n\
+             {more}[[faults]]\n\
+             kind = \"crash\"\n\
+             target = {target}\n\
+             at = \"5s\"\n"
         );
         run(&text, 1)
     };
-    let learners =
-        "[[faults]]\nkind = \"admin\"\ncommand = \"add-learner 3\"\ntarget = \"leader\"\nat = \"2s\"\n";
+    let learners = "[[faults]]\n\
+         kind = \"admin\"\n\
+         command = \"add-learner 3\"\n\
+         target = \"leader\"\n\
+         at = \"2s\"\n";
     for more in ["", learners] {
         let outcome = crash(more, "[2, 3, 4]");
-        assert_eq!((judged(&outcome), outcome.was_liveness_checked()), ((Verdict::Valid, ""), true));
+        assert_eq!(
+            (judged(&outcome), outcome.was_liveness_checked()),
+            ((Verdict::Valid, ""), true)
+        );
         // Three of five nodes are available, but only one of three voters.
         let outcome = crash(more, "[1, 2]");
-        let why =
-            "operations need 2 of the voting members n0, n1 and n2, and n1 has crashed, n2 has crashed; ";
+        let why = "operations need 2 of the voting members n0, n1 and n2, and n1 has crashed, n2 \
+             has crashed; ";
         assert!(why_not(&outcome).starts_with(why), "{}", why_not(&outcome));
     }
 }
@@ -114,7 +152,9 @@ at = "9s"
 #[test]
 fn liveness_does_not_require_removed_nodes() {
     let text = |protocol: &str, last: &str| {
-        format!("protocol = \"{protocol}\"\nnodes = 7\nduration = \"30s\"\n{SCALED_IN}target = {last}\n")
+        format!(
+            "protocol = \"{protocol}\"\nnodes = 7\nduration = \"30s\"\n{SCALED_IN}target = {last}\n"
+        )
     };
     for (protocol, role) in [("raft", "voting members"), ("multi-paxos", "members")] {
         for seed in 0..5 {
@@ -126,7 +166,8 @@ fn liveness_does_not_require_removed_nodes() {
             );
             let outcome = run_any(&text(protocol, "[0, 1]"), seed);
             let why = format!(
-                "operations need 2 of the {role} n0, n1 and n2, and n0 has crashed, n1 has crashed; "
+                "operations need 2 of the {role} n0, n1 and n2, and n0 has crashed, n1 has \
+                 crashed; "
             );
             assert!(why_not(&outcome).starts_with(&why), "{}", why_not(&outcome));
         }
@@ -160,21 +201,36 @@ within = "9s"
     assert_eq!(verdict, Verdict::Invalid);
     assert!(detail.starts_with("there is no leader"), "{detail}");
     assert!(failure_kind(&outcome).ends_with("/no-leader"));
-    // Without a leader, the membership change was never applied: four of seven members have crashed.
+    // Without a leader, the membership change was never applied: four of seven members have
+    // crashed.
     assert!(
         why_not(&run(&text, 0x1b))
             .starts_with("operations need 4 of the voting members n0, n1, n2, n3, n4, n5 and n6")
     );
 }
 
-/// The planted bug: a new leader does not fill gaps in its log with no-ops, so no later slot is applied.
+/// The planted bug: a new leader does not fill gaps in its log with no-ops, so no later slot is
+/// applied.
 #[test]
 fn stalled_multi_paxos_is_found_within_the_default_bound() {
     let bug_scenario = include_str!("../../scenarios/bugs/multi-paxos/leaves-gaps.toml");
-    let text = bug_scenario.replace("duration = \"5s\"", "duration = \"20s\"").replace("within = \"2s\"", "");
+    let text = bug_scenario
+        .replace("duration = \"5s\"", "duration = \"20s\"")
+        .replace("within = \"2s\"", "");
     let outcome = run_any(&text, 0);
-    assert_eq!(judged(&outcome).0, Verdict::Invalid, "{}", judged(&outcome).1);
-    assert_eq!(judged(&run_any(&text.replace("\"multi-paxos/leaves-gaps\"", ""), 0)), (Verdict::Valid, ""));
+    assert_eq!(
+        judged(&outcome).0,
+        Verdict::Invalid,
+        "{}",
+        judged(&outcome).1
+    );
+    assert_eq!(
+        judged(&run_any(
+            &text.replace("\"multi-paxos/leaves-gaps\"", ""),
+            0
+        )),
+        (Verdict::Valid, "")
+    );
 }
 
 /// After its restart, n1 still has the old configuration, in which it is a member.
@@ -204,9 +260,13 @@ kind = "restart"
 target = 1
 at = "10s"
 "#;
-    let why =
-        "operations need 2 of the voting members n0 and n2, and n0 has crashed; the last write completed 21.";
-    assert!(why_not(&run(text, 1)).starts_with(why), "{}", why_not(&run(text, 1)));
+    let why = "operations need 2 of the voting members n0 and n2, and n0 has crashed; the last \
+         write completed 21.";
+    assert!(
+        why_not(&run(text, 1)).starts_with(why),
+        "{}",
+        why_not(&run(text, 1))
+    );
 }
 
 /// Without supervisors there is no failover to a secondary.
@@ -214,8 +274,15 @@ at = "10s"
 fn liveness_requires_primary_without_supervisors() {
     let crash = |nodes: u32, settings: &str, target: &str, duration: &str| {
         let text = format!(
-            "protocol = \"primary-secondary\"\nnodes = {nodes}\nduration = \"{duration}\"\n[primary-secondary]\n{settings}\n\
-             [[faults]]\nkind = \"crash\"\ntarget = {target}\nat = \"5s\"\n"
+            "protocol = \"primary-secondary\"\n\
+             nodes = {nodes}\n\
+             duration = \"{duration}\"\n\
+             [primary-secondary]\n\
+             {settings}\n\
+             [[faults]]\n\
+             kind = \"crash\"\n\
+             target = {target}\n\
+             at = \"5s\"\n"
         );
         run_any(&text, 1)
     };
@@ -224,10 +291,19 @@ fn liveness_requires_primary_without_supervisors() {
         why_not(&crash(3, alone, "0", "20s"))
             .starts_with("operations need the primary n0, and n0 has crashed; ")
     );
-    assert_eq!(judged(&crash(3, alone, "[1, 2]", "20s")), (Verdict::Valid, ""));
+    assert_eq!(
+        judged(&crash(3, alone, "[1, 2]", "20s")),
+        (Verdict::Valid, "")
+    );
     // An existing primary does not need supervisors to serve requests.
-    assert_eq!(judged(&crash(6, "", "[3, 4]", "150s")), (Verdict::Valid, ""));
-    assert_eq!(judged(&crash(6, "", "[0, 1]", "150s")), (Verdict::Valid, ""));
+    assert_eq!(
+        judged(&crash(6, "", "[3, 4]", "150s")),
+        (Verdict::Valid, "")
+    );
+    assert_eq!(
+        judged(&crash(6, "", "[0, 1]", "150s")),
+        (Verdict::Valid, "")
+    );
     let outcome = crash(6, "", "[0, 3, 4]", "150s");
     assert!(
         why_not(&outcome)
@@ -240,52 +316,78 @@ fn liveness_requires_primary_without_supervisors() {
 fn liveness_requires_min_in_sync_replicas() {
     let text = |target: &str| {
         format!(
-            "protocol = \"primary-secondary\"\nnodes = 6\nduration = \"150s\"\n[clients]\nthink = \"20ms\"\n[primary-secondary]\n\
-             form = \"in-sync\"\nmin_in_sync = 2\n[[faults]]\nkind = \"crash\"\ntarget = {target}\nat = \"5s\"\n"
+            "protocol = \"primary-secondary\"\n\
+             nodes = 6\n\
+             duration = \"150s\"\n\
+             [clients]\n\
+             think = \"20ms\"\n\
+             [primary-secondary]\n\
+             form = \"in-sync\"\n\
+             min_in_sync = 2\n\
+             [[faults]]\n\
+             kind = \"crash\"\n\
+             target = {target}\n\
+             at = \"5s\"\n"
         )
     };
-    let why = "operations need 2 of the replicas n0, n1 and n2, and n1 has crashed, n2 has crashed; ";
+    let why =
+        "operations need 2 of the replicas n0, n1 and n2, and n1 has crashed, n2 has crashed; ";
     let outcome = run_any(&text("[1, 2]"), 1);
     assert!(why_not(&outcome).starts_with(why), "{}", why_not(&outcome));
     assert_eq!(judged(&run_any(&text("2"), 1)), (Verdict::Valid, ""));
 }
 
-/// If links are so slow that every write exceeds the client timeout, the protocol does not violate liveness.
+/// If links are so slow that every write exceeds the client timeout, the protocol does not violate
+/// liveness.
 #[test]
 fn short_client_timeouts_do_not_violate_liveness() {
     for seed in 0..4 {
-        let outcome =
-            run_any("protocol = \"abd\"\npreset = \"hell\"\n[network]\nlatency = \"200ms\"\n", seed);
+        let outcome = run_any(
+            "protocol = \"abd\"\npreset = \"hell\"\n[network]\nlatency = \"200ms\"\n",
+            seed,
+        );
         assert_ne!(outcome.verdict, Verdict::Invalid, "{:?}", outcome.checks);
     }
 }
 
-/// The liveness bounds of presets assume fast links. Over slow links, failover takes longer or elections always fail.
+/// The liveness bounds of presets assume fast links. Over slow links, failover takes longer or
+/// elections always fail.
 #[test]
 fn presets_over_slow_links_do_not_violate_liveness() {
     let hell = |protocol: &str, latency: &str, seed| {
         run_any(
-            &format!("protocol = \"{protocol}\"\npreset = \"hell\"\n[network]\nlatency = \"{latency}\"\n"),
+            &format!(
+                "protocol = \"{protocol}\"\npreset = \"hell\"\n[network]\nlatency = \"{latency}\"\n"
+            ),
             seed,
         )
     };
-    for (protocol, latency, seed) in
-        [("raft", "60ms", 6), ("primary-secondary", "150ms", 0), ("primary-secondary", "150ms", 1)]
-    {
+    for (protocol, latency, seed) in [
+        ("raft", "60ms", 6),
+        ("primary-secondary", "150ms", 0),
+        ("primary-secondary", "150ms", 1),
+    ] {
         let outcome = hell(protocol, latency, seed);
-        assert_ne!(outcome.verdict, Verdict::Invalid, "{protocol} {seed}: {:?}", outcome.checks);
+        assert_ne!(
+            outcome.verdict,
+            Verdict::Invalid,
+            "{protocol} {seed}: {:?}",
+            outcome.checks
+        );
     }
 }
 
-/// Only one of the voters n0, n3 and n4 is running. The logs of the other nodes end before the membership change, so
-/// these nodes cannot win an election.
+/// Only one of the voters n0, n3 and n4 is running. The logs of the other nodes end before the
+/// membership change, so these nodes cannot win an election.
 #[test]
 fn liveness_requires_voters_of_latest_configuration() {
     let text = "preset = \"hell\"\n[raft]\npre_vote = false\n";
     let outcome = run(text, 0x75);
     let why = why_not(&outcome);
     assert!(
-        why.starts_with("operations need 2 of the voting members n0, n3 and n4, and n3 has crashed"),
+        why.starts_with(
+            "operations need 2 of the voting members n0, n3 and n4, and n3 has crashed"
+        ),
         "{why}"
     );
 }
@@ -293,8 +395,17 @@ fn liveness_requires_voters_of_latest_configuration() {
 /// Slow disks do not delay heartbeats, so they do not excuse a cluster without a leader.
 #[test]
 fn stalled_cluster_with_slow_disks_is_found() {
-    let text = "duration = \"40s\"\nbugs = [\"raft/stands-once\"]\n[disk]\nsync = \"80ms\"\n\
-                [clients]\ncount = 4\nthink = \"50ms\"\n[[faults]]\nkind = \"crash\"\ntarget = \"leader\"\nat = \"5s\"\n";
+    let text = "duration = \"40s\"\n\
+         bugs = [\"raft/stands-once\"]\n\
+         [disk]\n\
+         sync = \"80ms\"\n\
+         [clients]\n\
+         count = 4\n\
+         think = \"50ms\"\n\
+         [[faults]]\n\
+         kind = \"crash\"\n\
+         target = \"leader\"\n\
+         at = \"5s\"\n";
     assert!(violations(text, 4) > 0);
     assert_eq!(violations(&text.replace("\"raft/stands-once\"", ""), 4), 0);
 }
@@ -302,27 +413,50 @@ fn stalled_cluster_with_slow_disks_is_found() {
 /// The violation lists partitioned nodes separately from available ones.
 #[test]
 fn liveness_violation_lists_partitioned_nodes() {
-    let text = "duration = \"20s\"\nbugs = [\"raft/stands-once\"]\n[raft]\nelection_timeout_max = \"152ms\"\n\
-                [clients]\ncount = 3\nthink = \"50ms\"\n[[faults]]\nkind = \"partition\"\nisolate = [0, 1]\nat = \"1s\"\n";
+    let text = "duration = \"20s\"\n\
+         bugs = [\"raft/stands-once\"]\n\
+         [raft]\n\
+         election_timeout_max = \"152ms\"\n\
+         [clients]\n\
+         count = 3\n\
+         think = \"50ms\"\n\
+         [[faults]]\n\
+         kind = \"partition\"\n\
+         isolate = [0, 1]\n\
+         at = \"1s\"\n";
     let outcome = run(text, 0);
     let (verdict, detail) = judged(&outcome);
     assert_eq!(verdict, Verdict::Invalid, "{detail}");
-    let is_cut_off = detail.lines().skip(1).take(5).map(|line| line.ends_with("a partition cuts it off"));
-    assert_eq!(is_cut_off.collect::<Vec<_>>(), [true, true, false, false, false], "{detail}");
+    let is_cut_off = detail
+        .lines()
+        .skip(1)
+        .take(5)
+        .map(|line| line.ends_with("a partition cuts it off"));
+    assert_eq!(
+        is_cut_off.collect::<Vec<_>>(),
+        [true, true, false, false, false],
+        "{detail}"
+    );
 }
 
-/// Under overload, requests wait at the leader for longer than the client timeout. This does not violate liveness.
+/// Under overload, requests wait at the leader for longer than the client timeout. This does not
+/// violate liveness.
 #[test]
 fn overload_does_not_violate_liveness() {
-    let text = "duration = \"20s\"\n[node]\nservice_time = \"1ms\"\n[clients]\ncount = 8\nrate = 600.0\n";
+    let text =
+        "duration = \"20s\"\n[node]\nservice_time = \"1ms\"\n[clients]\ncount = 8\nrate = 600.0\n";
     // With `until`, clients stop early and the leader completes the queued requests.
     for until in ["", "until = \"17s\"\n"] {
         let outcome = run(&format!("{text}{until}"), 1);
-        assert!(why_not(&outcome).starts_with("the cluster is overloaded: n"), "{until}");
+        assert!(
+            why_not(&outcome).starts_with("the cluster is overloaded: n"),
+            "{until}"
+        );
     }
 }
 
-/// Replicas may differ if a fault occurred shortly before the end of the run. This does not violate convergence.
+/// Replicas may differ if a fault occurred shortly before the end of the run. This does not violate
+/// convergence.
 #[test]
 fn convergence_is_unknown_while_faults_continue() {
     let text = |until: &str| {
@@ -344,11 +478,15 @@ for = "1ms"
 "#
         )
     };
-    let verdicts =
-        |until| -> Vec<Verdict> { (0..12).map(|seed| run_any(&text(until), seed).verdict).collect() };
+    let verdicts = |until| -> Vec<Verdict> {
+        (0..12)
+            .map(|seed| run_any(&text(until), seed).verdict)
+            .collect()
+    };
     let with_late_faults = verdicts("");
     assert!(
-        !with_late_faults.contains(&Verdict::Invalid) && with_late_faults.contains(&Verdict::Unknown),
+        !with_late_faults.contains(&Verdict::Invalid)
+            && with_late_faults.contains(&Verdict::Unknown),
         "{with_late_faults:?}"
     );
     assert_eq!(verdicts("until = \"12s\""), [Verdict::Valid; 12]);
@@ -362,7 +500,11 @@ fn convergence_is_unknown_while_random_loss_continues() {
              [check]\nlevels = [\"convergence\"]\n[network]\n{network}\n{within}"
         );
         let outcome = run_any(&text, seed);
-        let check = outcome.checks.iter().find(|check| check.name == "convergence").unwrap();
+        let check = outcome
+            .checks
+            .iter()
+            .find(|check| check.name == "convergence")
+            .unwrap();
         (check.verdict, check.detail.clone().unwrap_or_default())
     };
     let bursts = "burst_loss = 0.7\nburst_every = \"500ms\"\nburst_lasts = \"2s\"";
@@ -374,7 +516,11 @@ fn convergence_is_unknown_while_random_loss_continues() {
             "{why}"
         );
     }
-    assert_eq!(judge(0, bursts, "").0, Verdict::Valid, "the replicas hold the same data");
+    assert_eq!(
+        judge(0, bursts, "").0,
+        Verdict::Valid,
+        "the replicas hold the same data"
+    );
     // One cut link does not change how the other links are judged.
     let cut = "[[network.link]]\nfrom = [4]\nto = [5]\nloss = 1.0";
     for seed in 0..8 {

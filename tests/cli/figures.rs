@@ -1,5 +1,5 @@
-//! `run`, `sweep`, `merge` and `compare` report the same losses, outages and protocol counters, and their closing
-//! sentences name losses.
+//! `run`, `sweep`, `merge` and `compare` report the same losses, outages and protocol counters, and
+//! their closing sentences name losses.
 
 use std::collections::BTreeMap;
 use std::hash::Hasher;
@@ -57,7 +57,10 @@ type Row = BTreeMap<String, String>;
 
 fn read_rows(folder: &Folder, path: &str) -> Vec<Row> {
     let text = folder.read(path);
-    csv::Reader::from_reader(text.as_bytes()).deserialize().map(Result::unwrap).collect()
+    csv::Reader::from_reader(text.as_bytes())
+        .deserialize()
+        .map(Result::unwrap)
+        .collect()
 }
 
 fn read_json(folder: &Folder, path: &str) -> Value {
@@ -70,7 +73,9 @@ fn find_closing_sentence(out: &str) -> &str {
 
 /// Lists each value below `value` with its JSON pointer.
 fn collect_leaves(pointer: String, value: &Value, leaves: &mut Vec<(String, Value)>) {
-    let Some(fields) = value.as_object() else { return leaves.push((pointer, value.clone())) };
+    let Some(fields) = value.as_object() else {
+        return leaves.push((pointer, value.clone()));
+    };
     for (name, field) in fields {
         collect_leaves(format!("{pointer}/{name}"), field, leaves);
     }
@@ -100,11 +105,20 @@ fn assert_tables_have_each_figure(folder: &Folder, results: &[Value]) {
         for (pointer, value) in leaves {
             let column = pointer[1..].replace('/', "_");
             for cell in [&sweep_rows[seed][&column], &compare_rows[seed][&column]] {
-                assert!(is_cell_equal(cell, &value), "{column}: {cell} is not {value}");
+                assert!(
+                    is_cell_equal(cell, &value),
+                    "{column}: {cell} is not {value}"
+                );
             }
         }
-        assert!(is_cell_equal(&compare_rows[seed]["lost_writes"], &run["losses"]["lost"]));
-        assert!(is_cell_equal(&compare_rows[seed]["leader_terms"], &run["leader_terms"]));
+        assert!(is_cell_equal(
+            &compare_rows[seed]["lost_writes"],
+            &run["losses"]["lost"]
+        ));
+        assert!(is_cell_equal(
+            &compare_rows[seed]["leader_terms"],
+            &run["leader_terms"]
+        ));
     }
 }
 
@@ -112,15 +126,29 @@ fn assert_tables_have_each_figure(folder: &Folder, results: &[Value]) {
 fn run_sweep_merge_and_compare_report_equal_figures() {
     let folder = Folder::new("figures");
     folder.write("wiped.toml", WIPED_LEADER);
-    let runs = [0, 1].map(|seed| folder.atropos(&format!("run wiped.toml#wc1 --seed {seed} --json")).with(0));
-    let swept = folder.atropos("sweep wiped.toml#wc1 --seeds 0..2 --out swept").with(0);
+    let runs = [0, 1].map(|seed| {
+        folder
+            .atropos(&format!("run wiped.toml#wc1 --seed {seed} --json"))
+            .with(0)
+    });
+    let swept = folder
+        .atropos("sweep wiped.toml#wc1 --seeds 0..2 --out swept")
+        .with(0);
     for shard in 0..2 {
-        folder.atropos(&format!("sweep wiped.toml#wc1 --seeds 0..2 --shard {shard}/2 --out shards")).with(0);
+        folder
+            .atropos(&format!(
+                "sweep wiped.toml#wc1 --seeds 0..2 --shard {shard}/2 --out shards"
+            ))
+            .with(0);
     }
     let merged = folder.atropos("merge shards --out merged").with(0);
-    let compared = folder.atropos("compare wiped.toml --seeds 0..2 --out compared").with(0);
+    let compared = folder
+        .atropos("compare wiped.toml --seeds 0..2 --out compared")
+        .with(0);
 
-    let results = runs.each_ref().map(|run| serde_json::from_str::<Value>(&run.out).unwrap());
+    let results = runs
+        .each_ref()
+        .map(|run| serde_json::from_str::<Value>(&run.out).unwrap());
     assert_tables_have_each_figure(&folder, &results);
 
     // The summaries are equal, and follow from the runs.
@@ -135,16 +163,39 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
     for name in SHARED_OBJECTS {
         assert_eq!(contestants[0][name], sweep[name], "{name}");
     }
-    let of_runs = |pointer| results.each_ref().map(|run| run.pointer(pointer).unwrap().as_f64().unwrap());
-    for pointer in ["/losses/lost", "/outages/writes/count", "/protocol_counters/agency_transactions"] {
+    let of_runs = |pointer| {
+        results
+            .each_ref()
+            .map(|run| run.pointer(pointer).unwrap().as_f64().unwrap())
+    };
+    for pointer in [
+        "/losses/lost",
+        "/outages/writes/count",
+        "/protocol_counters/agency_transactions",
+    ] {
         let [first, second] = of_runs(pointer);
         assert!(first > 0.0, "{pointer}");
-        assert_eq!(sweep.pointer(pointer).unwrap()["total"], first + second, "{pointer}");
+        assert_eq!(
+            sweep.pointer(pointer).unwrap()["total"],
+            first + second,
+            "{pointer}"
+        );
     }
-    for pointer in ["/outages/writes/longest_ms", "/protocol_counters/longest_shard_outage_ms"] {
+    for pointer in [
+        "/outages/writes/longest_ms",
+        "/protocol_counters/longest_shard_outage_ms",
+    ] {
         let [first, second] = of_runs(pointer);
-        assert_eq!(sweep.pointer(pointer).unwrap()["max"], first.max(second), "{pointer}");
-        assert_eq!(sweep.pointer(pointer).unwrap().get("total"), None, "maxima have no sum");
+        assert_eq!(
+            sweep.pointer(pointer).unwrap()["max"],
+            first.max(second),
+            "{pointer}"
+        );
+        assert_eq!(
+            sweep.pointer(pointer).unwrap().get("total"),
+            None,
+            "maxima have no sum"
+        );
     }
     assert_eq!(contestants[1]["losses"]["lost"]["total"], 0);
 
@@ -152,15 +203,24 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
     let lost = &results[0]["losses"]["lost"];
     let acknowledged = &results[0]["losses"]["acknowledged"];
     let sentence = format!(
-        "{lost} of {acknowledged} acknowledged writes lost; the level checked was linearizable-writes. "
+        "{lost} of {acknowledged} acknowledged writes lost; the level checked was \
+         linearizable-writes. "
     );
     assert!(
         lost.as_u64() > Some(200) && find_closing_sentence(&runs[0].err).starts_with(&sentence),
         "{}",
         runs[0].err
     );
-    assert_eq!(runs[0].err.matches("acknowledged writes lost").count(), 2, "{}", runs[0].err);
-    assert!(!runs[0].err.contains("dumps consistent"), "the text omits counters that are 0");
+    assert_eq!(
+        runs[0].err.matches("acknowledged writes lost").count(),
+        2,
+        "{}",
+        runs[0].err
+    );
+    assert!(
+        !runs[0].err.contains("dumps consistent"),
+        "the text omits counters that are 0"
+    );
 
     let losses = &sweep["losses"];
     let total = format!(
@@ -169,13 +229,21 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
     );
     for text in [&swept.out, &merged.out] {
         assert!(
-            find_closing_sentence(text)
-                .starts_with(&format!("{total}; the level checked was linearizable-writes. ")),
+            find_closing_sentence(text).starts_with(&format!(
+                "{total}; the level checked was linearizable-writes. "
+            )),
             "{text}"
         );
-        assert!(text.contains("\n  agency transactions ") && !text.contains("log truncations"), "{text}");
+        assert!(
+            text.contains("\n  agency transactions ") && !text.contains("log truncations"),
+            "{text}"
+        );
     }
-    assert!(compared.out.contains(&format!("\n  wc1: {total}; ")), "{}", compared.out);
+    assert!(
+        compared.out.contains(&format!("\n  wc1: {total}; ")),
+        "{}",
+        compared.out
+    );
     assert!(
         find_closing_sentence(&compared.out).contains(" wc1 lost acknowledged writes; "),
         "{}",
@@ -187,21 +255,37 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
 fn winner_of_a_comparison_is_named_with_its_losses() {
     let folder = Folder::new("winner");
     folder.write("wiped.toml", WIPED_LEADER);
-    let out = folder.atropos("compare wiped.toml --seeds 0..5").with(0).out;
+    let out = folder
+        .atropos("compare wiped.toml --seeds 0..5")
+        .with(0)
+        .out;
 
-    let wins: Vec<&str> =
-        out.lines().filter(|line| line.starts_with("  wc1 ran ") || line.starts_with("  wc1 has ")).collect();
-    assert!(!wins.is_empty() && wins.iter().all(|line| line.contains(", but lost ")), "{out}");
-    assert!(out.find("\n  wc1: ").unwrap() < out.find("\nmean latency\n").unwrap(), "{out}");
+    let wins: Vec<&str> = out
+        .lines()
+        .filter(|line| line.starts_with("  wc1 ran ") || line.starts_with("  wc1 has "))
+        .collect();
+    assert!(
+        !wins.is_empty() && wins.iter().all(|line| line.contains(", but lost ")),
+        "{out}"
+    );
+    assert!(
+        out.find("\n  wc1: ").unwrap() < out.find("\nmean latency\n").unwrap(),
+        "{out}"
+    );
 
     // The lost writes of an earlier release are a lower bound, so the true count is no regression.
     let mut baseline = read_json(&folder, "results/wiped/compare.json");
     let contestant = baseline["contestants"][0].as_object_mut().unwrap();
     contestant.retain(|name, _| !SHARED_OBJECTS.contains(&name.as_str()));
     let mut measures = contestant["measures"].as_array_mut().unwrap().iter_mut();
-    measures.find(|measure| measure["name"] == "lost_writes").unwrap()["by_seed"] = json!([0, 0, 0, 0, 0]);
+    measures
+        .find(|measure| measure["name"] == "lost_writes")
+        .unwrap()["by_seed"] = json!([0, 0, 0, 0, 0]);
     folder.write("earlier.json", baseline.to_string());
-    let out = folder.atropos("compare wiped.toml --seeds 0..1 --baseline earlier.json").with(0).out;
+    let out = folder
+        .atropos("compare wiped.toml --seeds 0..1 --baseline earlier.json")
+        .with(0)
+        .out;
     assert!(out.contains("wc1: lost_writes is not compared"), "{out}");
 }
 
@@ -216,13 +300,27 @@ fn comparison_shows_the_outage_of_one_shard() {
     let seconds = |outages: &Value| outages["longest_ms"]["max"].as_f64().unwrap() / 1e3;
     assert!((68.0..=70.1).contains(&seconds(single)), "{single}");
     assert!((8.0..21.0).contains(&seconds(replicated)), "{replicated}");
-    assert_eq!([&single["ongoing"]["runs"], &replicated["ongoing"]["runs"]], [1, 0]);
-    assert!(single["affected_percent"]["max"].as_f64() < Some(100.0), "{single}");
+    assert_eq!(
+        [&single["ongoing"]["runs"], &replicated["ongoing"]["runs"]],
+        [1, 0]
+    );
+    assert!(
+        single["affected_percent"]["max"].as_f64() < Some(100.0),
+        "{single}"
+    );
 
-    let line =
-        out.lines().find(|line| line.starts_with("  rf1: longest outage of writes: at least ")).expect(&out);
-    assert!(line.contains(&format!(" in shard {}, ", single["longest_part"])), "{line}");
-    assert!(find_closing_sentence(&out).ends_with(" An outage lasted to the end of a run of rf1."), "{out}");
+    let line = out
+        .lines()
+        .find(|line| line.starts_with("  rf1: longest outage of writes: at least "))
+        .expect(&out);
+    assert!(
+        line.contains(&format!(" in shard {}, ", single["longest_part"])),
+        "{line}"
+    );
+    assert!(
+        find_closing_sentence(&out).ends_with(" An outage lasted to the end of a run of rf1."),
+        "{out}"
+    );
 
     let run = folder.atropos("run dead.toml#rf1").out;
     let sentence = " An outage of writes and reads lasted to the end of the run.";
@@ -232,34 +330,70 @@ fn comparison_shows_the_outage_of_one_shard() {
 #[test]
 fn latencies_of_stalls_and_timeouts_are_not_ranked() {
     let folder = Folder::new("stalls");
-    let out = folder.atropos("compare compare/arangodb-deployments --seeds 0..5").with(0).out;
+    let out = folder
+        .atropos("compare compare/arangodb-deployments --seeds 0..5")
+        .with(0)
+        .out;
     assert!(!out.contains("faster"), "{out}");
-    assert!(out.contains("\nmean latency\n  usual is not ranked: stalls and timeouts make up "), "{out}");
+    assert!(
+        out.contains("\nmean latency\n  usual is not ranked: stalls and timeouts make up "),
+        "{out}"
+    );
 
-    let contestants = &read_json(&folder, "results/compare/arangodb-deployments/compare.json")["contestants"];
-    assert!(contestants[0]["outages"]["longest_ms"]["max"].as_f64() > Some(10_000.0), "{out}");
+    let contestants =
+        &read_json(&folder, "results/compare/arangodb-deployments/compare.json")["contestants"];
+    assert!(
+        contestants[0]["outages"]["longest_ms"]["max"].as_f64() > Some(10_000.0),
+        "{out}"
+    );
 }
 
 #[test]
 fn comparison_has_the_events_of_protocols_that_report_them() {
     let folder = Folder::new("events");
-    folder.write("calm.toml", "protocol = \"raft\"\nduration = \"500ms\"\nclients.cas = 0\n");
-    let out = folder.atropos("compare calm.toml --protocols raft,abd --seeds 0..1").with(0).out;
-    let run: Value = serde_json::from_str(&folder.atropos("run calm.toml --json").with(0).out).unwrap();
+    folder.write(
+        "calm.toml",
+        "protocol = \"raft\"\nduration = \"500ms\"\nclients.cas = 0\n",
+    );
+    let out = folder
+        .atropos("compare calm.toml --protocols raft,abd --seeds 0..1")
+        .with(0)
+        .out;
+    let run: Value =
+        serde_json::from_str(&folder.atropos("run calm.toml --json").with(0).out).unwrap();
 
     let rows = read_rows(&folder, "results/calm/runs.csv");
-    assert!(is_cell_equal(&rows[0]["elections"], &run["protocol_events"]["elections"]), "{rows:?}");
-    assert!(rows[1]["elections"].is_empty() && rows[1]["leader_terms"].is_empty(), "{rows:?}");
-    assert!(out.contains("\n  elections ") && !out.contains("log truncations"), "{out}");
-    assert!(folder.read("results/calm/compare.csv").contains("\nraft,raft,elections,runs,"));
+    assert!(
+        is_cell_equal(&rows[0]["elections"], &run["protocol_events"]["elections"]),
+        "{rows:?}"
+    );
+    assert!(
+        rows[1]["elections"].is_empty() && rows[1]["leader_terms"].is_empty(),
+        "{rows:?}"
+    );
+    assert!(
+        out.contains("\n  elections ") && !out.contains("log truncations"),
+        "{out}"
+    );
+    assert!(
+        folder
+            .read("results/calm/compare.csv")
+            .contains("\nraft,raft,elections,runs,")
+    );
 }
 
 /// Removes the columns that the shards of earlier releases lack.
 fn convert_to_earlier_release(shard: &str) -> String {
     let mut lines: Vec<String> = shard.lines().map(str::to_owned).collect();
     lines.pop();
-    let heading = lines.iter().position(|line| line.starts_with("seed,")).unwrap();
-    let columns = lines[heading].split(',').position(|name| name == "failure_kind").unwrap();
+    let heading = lines
+        .iter()
+        .position(|line| line.starts_with("seed,"))
+        .unwrap();
+    let columns = lines[heading]
+        .split(',')
+        .position(|name| name == "failure_kind")
+        .unwrap();
     for line in &mut lines[heading..] {
         *line = line.split(',').take(columns).collect::<Vec<_>>().join(",");
     }
@@ -268,7 +402,11 @@ fn convert_to_earlier_release(shard: &str) -> String {
     for line in &lines {
         digest.write(line.as_bytes());
     }
-    format!("{}\nend,{},{digest}\n", lines.join("\n"), lines.len() - heading - 1)
+    format!(
+        "{}\nend,{},{digest}\n",
+        lines.join("\n"),
+        lines.len() - heading - 1
+    )
 }
 
 #[test]
@@ -276,7 +414,9 @@ fn figures_that_old_shards_lack_are_not_reported() {
     let folder = Folder::new("old-shards");
     folder.write("calm.toml", "protocol = \"arangodb\"\nduration = \"4s\"\n");
     for shard in 0..2 {
-        folder.atropos(&format!("sweep calm.toml --seeds 0..2 --shard {shard}/2")).with(0);
+        folder
+            .atropos(&format!("sweep calm.toml --seeds 0..2 --shard {shard}/2"))
+            .with(0);
     }
     let merge_with_old_shard = |shard: u32| {
         let path = format!("results/calm/shards/{shard}-of-2.shard");
@@ -285,21 +425,45 @@ fn figures_that_old_shards_lack_are_not_reported() {
     };
 
     let out = merge_with_old_shard(0);
-    assert!(out.contains("\nlosses (1 of 2 runs) ") && out.contains(" are not reported for 1 run "), "{out}");
+    assert!(
+        out.contains("\nlosses (1 of 2 runs) ") && out.contains(" are not reported for 1 run "),
+        "{out}"
+    );
     let rows = read_rows(&folder, "results/calm/sweep.csv");
-    for column in ["losses_lost", "outages_longest_ms", "protocol_counters_failovers"] {
-        assert!(rows[0][column].is_empty() && !rows[1][column].is_empty(), "{column}");
+    for column in [
+        "losses_lost",
+        "outages_longest_ms",
+        "protocol_counters_failovers",
+    ] {
+        assert!(
+            rows[0][column].is_empty() && !rows[1][column].is_empty(),
+            "{column}"
+        );
     }
 
     let out = merge_with_old_shard(1);
-    assert!(out.lines().any(|line| line.starts_with("losses ") && line.ends_with(" not reported")), "{out}");
+    assert!(
+        out.lines()
+            .any(|line| line.starts_with("losses ") && line.ends_with(" not reported")),
+        "{out}"
+    );
     let summary = read_json(&folder, "results/calm/sweep.json");
-    assert!(summary["losses"].is_null() && summary["outages"].is_null(), "{summary}");
-    assert_eq!(summary["not_reported"], json!(["protocol_events", "protocol_counters"]));
+    assert!(
+        summary["losses"].is_null() && summary["outages"].is_null(),
+        "{summary}"
+    );
+    assert_eq!(
+        summary["not_reported"],
+        json!(["protocol_events", "protocol_counters"])
+    );
 }
 
 fn simulate(text: &str) -> (Scenario, Outcome) {
-    let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
     let scenario = read(source, &registry::specs()).unwrap();
     let outcome = registry::run(&scenario, Seed(0), &mut ());
     (scenario, outcome)
@@ -308,33 +472,57 @@ fn simulate(text: &str) -> (Scenario, Outcome) {
 /// Returns the JSON, and the lines of the verbose text with single spaces.
 fn report(scenario: &Scenario, outcome: &Outcome) -> (Value, Vec<String>) {
     let results = RunResults::new(scenario, outcome, &[]);
-    let text = anstream::adapter::strip_str(&summary(scenario, outcome, &[], &results, true)).to_string();
-    let lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
+    let text =
+        anstream::adapter::strip_str(&summary(scenario, outcome, &[], &results, true)).to_string();
+    let lines = text
+        .lines()
+        .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
     (json!(results), lines.collect())
 }
 
 #[test]
 fn unreported_terms_and_bytes_are_not_shown_as_numbers() {
-    let (scenario, mut outcome) = simulate("protocol = \"abd\"\nduration = \"100ms\"\nclients.cas = 0");
-    assert_eq!(report(&scenario, &outcome).0["not_reported"], json!(["leader_terms", "protocol_events"]));
+    let (scenario, mut outcome) =
+        simulate("protocol = \"abd\"\nduration = \"100ms\"\nclients.cas = 0");
+    assert_eq!(
+        report(&scenario, &outcome).0["not_reported"],
+        json!(["leader_terms", "protocol_events"])
+    );
 
     outcome.counters.bytes_sent = 64 * outcome.counters.messages_sent;
     let (results, lines) = report(&scenario, &outcome);
     assert_eq!(results["not_reported"][2], "bytes_sent");
-    for line in ["leader terms not reported", "bytes sent not reported", "unsynced disk writes lost 0"] {
+    for line in [
+        "leader terms not reported",
+        "bytes sent not reported",
+        "unsynced disk writes lost 0",
+    ] {
         assert!(lines.iter().any(|own| own == line), "{line}: {lines:#?}");
     }
-    assert!(!lines.iter().any(|line| line.starts_with("elections")), "{lines:#?}");
+    assert!(
+        !lines.iter().any(|line| line.starts_with("elections")),
+        "{lines:#?}"
+    );
 
     // Raft counts its terms, even if the run ends before the first election.
     let (scenario, outcome) = simulate("protocol = \"raft\"\nduration = \"50ms\"");
-    assert!(report(&scenario, &outcome).1.iter().any(|line| line == "leader terms 0"));
+    assert!(
+        report(&scenario, &outcome)
+            .1
+            .iter()
+            .any(|line| line == "leader terms 0")
+    );
 }
 
 #[test]
 fn lower_bound_of_losses_says_at_least() {
     let (scenario, mut outcome) = simulate("protocol = \"raft\"\nduration = \"1s\"");
-    outcome.losses = Some(LossAccount { acknowledged: 90, lost: 3, dirty_reads: 1, is_exact: false });
+    outcome.losses = Some(LossAccount {
+        acknowledged: 90,
+        lost: 3,
+        dirty_reads: 1,
+        is_exact: false,
+    });
 
     let (results, lines) = report(&scenario, &outcome);
     assert_eq!(
@@ -342,9 +530,15 @@ fn lower_bound_of_losses_says_at_least() {
         json!({ "acknowledged": 90, "lost": 3, "dirty_reads": 1, "lower_bound": true })
     );
     let losses = "losses at least 3 of 90 acknowledged writes lost, at least 1 dirty read; ";
-    assert!(lines.iter().any(|line| line.starts_with(losses)), "{lines:#?}");
+    assert!(
+        lines.iter().any(|line| line.starts_with(losses)),
+        "{lines:#?}"
+    );
     let sentence = summarize_run(&outcome, None);
-    assert!(sentence.starts_with("At least 3 of 90 acknowledged writes lost; the level"), "{sentence}");
+    assert!(
+        sentence.starts_with("At least 3 of 90 acknowledged writes lost; the level"),
+        "{sentence}"
+    );
     assert!(sentence.contains("linearizability"), "{sentence}");
 }
 
@@ -365,7 +559,12 @@ fn warnings_of_the_scenario_are_in_the_results() {
     assert_eq!(report(&scenario, &outcome).0.get("warnings"), None);
 
     let message = "no effect".to_owned();
-    scenario.warnings.push(LocatedError { path: "a.toml".to_owned(), line: 2, column: 1, message });
+    scenario.warnings.push(LocatedError {
+        path: "a.toml".to_owned(),
+        line: 2,
+        column: 1,
+        message,
+    });
     let expected = json!([{ "path": "a.toml", "line": 2, "column": 1, "message": "no effect" }]);
     assert_eq!(report(&scenario, &outcome).0["warnings"], expected);
 }

@@ -25,7 +25,10 @@ fn run(scenario: &Scenario, seed: &ForkedSeed) -> Outcome {
 
 /// Runs the first seeds of a guided sweep.
 fn run_guided(name: &str, count: u64) -> (Scenario, Vec<Outcome>) {
-    let scenario = Scenario { records_states: true, ..shipped::scenario(name, &[]) };
+    let scenario = Scenario {
+        records_states: true,
+        ..shipped::scenario(name, &[])
+    };
     let mut guide = Guide::new(Seed(0));
     let next = |seed| {
         let outcome = run(&scenario, &guide.choose_run(Seed(seed)));
@@ -48,14 +51,24 @@ impl Watcher for Digests {
 
 #[test]
 fn forked_run_repeats_its_parent_up_to_the_rare_state() {
-    for name in ["hunt/raft", "hunt/multi-paxos", "hunt/primary-secondary", "hunt/paxos", "hunt/abd"] {
+    for name in [
+        "hunt/raft",
+        "hunt/multi-paxos",
+        "hunt/primary-secondary",
+        "hunt/paxos",
+        "hunt/abd",
+    ] {
         let (scenario, outcomes) = run_guided(name, 2 * Guide::LAG + 20);
         let list_digests = |seed: &ForkedSeed| {
             let mut digests = Digests::default();
             registry::run(&scenario.with_forks(seed), seed.seed, &mut digests);
             digests.0
         };
-        let children = outcomes.iter().rev().filter(|outcome| !outcome.forks.is_empty()).take(8);
+        let children = outcomes
+            .iter()
+            .rev()
+            .filter(|outcome| !outcome.forks.is_empty())
+            .take(8);
         assert_eq!(children.clone().count(), 8, "{name}");
         for child in children {
             let (fork, earlier) = child.forks.split_last().unwrap();
@@ -64,23 +77,44 @@ fn forked_run_repeats_its_parent_up_to_the_rare_state() {
             let state = states.iter().rfind(|state| state.at < fork.at).unwrap();
             assert_eq!(fork.at.since(state.at), SimDuration::from_ns(1));
             let [old, new] = [parent, child.forked_seed()].map(|seed| list_digests(&seed));
-            let equal = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
-            assert!((state.events as usize..old.len()).contains(&equal), "{name} {}", child.forked_seed());
+            let equal = old
+                .iter()
+                .zip(&new)
+                .take_while(|(old, new)| old == new)
+                .count();
+            assert!(
+                (state.events as usize..old.len()).contains(&equal),
+                "{name} {}",
+                child.forked_seed()
+            );
         }
-        let failure = outcomes.iter().find_map(|outcome| Some((outcome.forked_seed(), outcome.violation()?)));
+        let failure = outcomes
+            .iter()
+            .find_map(|outcome| Some((outcome.forked_seed(), outcome.violation()?)));
         assert_eq!(failure, None, "{name}");
     }
 }
 
 #[test]
 fn exported_forked_run_has_the_same_digest() {
-    for name in ["hunt/raft", "hunt/raft-leases", "hunt/multi-paxos", "hunt/primary-secondary"] {
+    for name in [
+        "hunt/raft",
+        "hunt/raft-leases",
+        "hunt/multi-paxos",
+        "hunt/primary-secondary",
+    ] {
         let (scenario, outcomes) = run_guided(name, Guide::LAG + 30);
         for outcome in &outcomes[Guide::LAG as usize..] {
             let seed = outcome.forked_seed();
-            let text = to_toml(&create_scenario_for_seed(&scenario.with_forks(&seed), seed.seed));
+            let text = to_toml(&create_scenario_for_seed(
+                &scenario.with_forks(&seed),
+                seed.seed,
+            ));
             let exported = read(&text);
-            assert!(exported.swarm.is_none() && exported.forked_seed() == seed, "{text}");
+            assert!(
+                exported.swarm.is_none() && exported.forked_seed() == seed,
+                "{text}"
+            );
             assert_eq!(run(&exported, &seed).digest, outcome.digest, "{text}");
         }
     }
@@ -94,20 +128,37 @@ fn forks_of_a_scenario_apply_only_to_its_seed() {
     assert_ne!(digest(&forked, 1), digest(&plain, 1));
     assert_eq!(digest(&forked, 2), digest(&plain, 2));
     assert_eq!(run(&forked, &Seed(1).into()).digest, digest(&plain, 1));
-    let late = ForkedSeed::new(Seed(1), &[Fork { at: time(3_000), seed: Seed(9) }]);
-    assert_eq!(run(&plain, &late).digest, digest(&plain, 1), "the fork is after the end");
+    let late = ForkedSeed::new(
+        Seed(1),
+        &[Fork {
+            at: time(3_000),
+            seed: Seed(9),
+        }],
+    );
+    assert_eq!(
+        run(&plain, &late).digest,
+        digest(&plain, 1),
+        "the fork is after the end"
+    );
 }
 
 #[test]
 fn fork_keeps_the_faults_and_settings_of_the_file() {
     let outcome = |keys: &str| {
-        run(&read(&format!("protocol = 'raft'\npreset = 'hunt'\n{keys}")), &"1+2@1s".parse().unwrap())
+        run(
+            &read(&format!("protocol = 'raft'\npreset = 'hunt'\n{keys}")),
+            &"1+2@1s".parse().unwrap(),
+        )
     };
     assert!(outcome("").ended < time(10_000));
     assert!(
-        outcome("faults = [{ kind = 'pause', target = 0, at = '10s', for = '1s' }]").ended > time(11_000)
+        outcome("faults = [{ kind = 'pause', target = 0, at = '10s', for = '1s' }]").ended
+            > time(11_000)
     );
-    assert_eq!(outcome("liveness.stop_at_recovery = false").ended, time(20_000));
+    assert_eq!(
+        outcome("liveness.stop_at_recovery = false").ended,
+        time(20_000)
+    );
 }
 
 const BUG: &str = "protocol = 'raft'\npreset = 'hunt'\nnodes = 3\nbugs = ['raft/amnesia']\n";
@@ -117,8 +168,11 @@ fn guided_sweep_does_not_depend_on_threads() {
     let folder = Folder::new("guided-threads");
     folder.write("bug.toml", BUG);
     let tables = [1, 5].map(|threads| {
-        let options = format!("--threads {threads} --out out-{threads} --regressions seeds-{threads}");
-        let sweep = folder.atropos(&format!("sweep bug.toml --guided --seeds 0..300 {options}")).with(1);
+        let options =
+            format!("--threads {threads} --out out-{threads} --regressions seeds-{threads}");
+        let sweep = folder
+            .atropos(&format!("sweep bug.toml --guided --seeds 0..300 {options}"))
+            .with(1);
         assert!(
             sweep.out.contains("abstract states") && sweep.out.contains("no run reached: "),
             "{}",
@@ -127,10 +181,15 @@ fn guided_sweep_does_not_depend_on_threads() {
         folder.read(&format!("out-{threads}/bug/sweep.csv"))
     });
     assert_eq!(tables[0], tables[1]);
-    let last_seeds = tables[0]
-        .lines()
-        .skip(1)
-        .map(|row| row.split(',').next().unwrap().parse::<ForkedSeed>().unwrap().last_seed().0);
+    let last_seeds = tables[0].lines().skip(1).map(|row| {
+        row.split(',')
+            .next()
+            .unwrap()
+            .parse::<ForkedSeed>()
+            .unwrap()
+            .last_seed()
+            .0
+    });
     assert!(last_seeds.eq(0..300));
 }
 
@@ -138,18 +197,38 @@ fn guided_sweep_does_not_depend_on_threads() {
 fn failure_with_forks_is_saved_and_replayed() {
     let folder = Folder::new("guided-replay");
     folder.write("bug.toml", BUG);
-    folder.atropos("sweep bug.toml --guided --seeds 0..300").with(1);
+    folder
+        .atropos("sweep bug.toml --guided --seeds 0..300")
+        .with(1);
     let saved = folder.read("regressions/bug.seeds");
-    let line = saved.lines().find(|line| line.starts_with("0x") && line.contains('@')).expect(&saved);
-    let [seed, check, digest, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else { panic!("{line}") };
+    let line = saved
+        .lines()
+        .find(|line| line.starts_with("0x") && line.contains('@'))
+        .expect(&saved);
+    let [seed, check, digest, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+        panic!("{line}")
+    };
     let exported = format!("run results/bug/{seed}/scenario.toml");
-    for command in [format!("replay bug.toml --seed {seed}"), format!("run bug.toml --seed {seed}"), exported]
-    {
+    for command in [
+        format!("replay bug.toml --seed {seed}"),
+        format!("run bug.toml --seed {seed}"),
+        exported,
+    ] {
         let json = folder.atropos(&format!("{command} --json")).with(1).out;
-        assert!([seed, check, digest].iter().all(|text| json.contains(text)), "{command}: {json}");
+        assert!(
+            [seed, check, digest].iter().all(|text| json.contains(text)),
+            "{command}: {json}"
+        );
     }
     let sweep = folder.atropos("sweep bug.toml --seeds 0..1 --json").with(1);
-    assert!(sweep.out.lines().any(|line| line.contains(seed) && line.contains(digest)), "{}", sweep.out);
+    assert!(
+        sweep
+            .out
+            .lines()
+            .any(|line| line.contains(seed) && line.contains(digest)),
+        "{}",
+        sweep.out
+    );
 }
 
 #[test]
@@ -162,29 +241,53 @@ fn guided_shards_give_the_table_of_one_sweep() {
     let sweep = format!("sweep tiny.toml --guided --seeds 5..{}", Guide::BATCH + 205);
     folder.atropos(&format!("{sweep} --out whole")).with(0);
     for shard in 0..2 {
-        folder.atropos(&format!("{sweep} --shard {shard}/2 --out shards")).with(0);
+        folder
+            .atropos(&format!("{sweep} --shard {shard}/2 --out shards"))
+            .with(0);
     }
     folder.atropos("merge shards --out merged").with(0);
     let table = folder.read("whole/tiny/sweep.csv");
     assert!(table.lines().rev().take(100).any(|row| row.contains('@')));
     assert!(table == folder.read("merged/tiny/sweep.csv"));
-    assert_eq!(folder.read("whole/tiny/sweep.json"), folder.read("merged/tiny/sweep.json"));
+    assert_eq!(
+        folder.read("whole/tiny/sweep.json"),
+        folder.read("merged/tiny/sweep.json")
+    );
     let too_many = folder.atropos(&format!("{sweep} --shard 0/3")).with(2);
-    assert!(too_many.err.contains("3 shards need at least 40001 seeds"), "{}", too_many.err);
+    assert!(
+        too_many.err.contains("3 shards need at least 40001 seeds"),
+        "{}",
+        too_many.err
+    );
 }
 
-const STOPS_AT_RECOVERY: &str = "protocol = 'raft'\nduration = '20s'\nliveness = { after = '2s', within = '5s', stop_at_recovery = true }";
+const STOPS_AT_RECOVERY: &str = "protocol = 'raft'\n\
+     duration = '20s'\n\
+     liveness = { after = '2s', within = '5s', stop_at_recovery = true }";
 
 #[test]
 fn run_stops_only_after_the_cluster_has_recovered() {
     let crash = "[[faults]]\nkind = 'crash'\ntarget = 'leader'\nat = '1s'";
-    let outcome = |keys: &str| run(&read(&format!("{STOPS_AT_RECOVERY}\n{keys}\n{crash}")), &Seed(1).into());
+    let outcome = |keys: &str| {
+        run(
+            &read(&format!("{STOPS_AT_RECOVERY}\n{keys}\n{crash}")),
+            &Seed(1).into(),
+        )
+    };
     let recovered = outcome("");
     assert!(recovered.verdict == Verdict::Valid && recovered.was_liveness_checked());
-    assert!((time(2_400)..time(3_500)).contains(&recovered.ended), "{}", recovered.ended);
+    assert!(
+        (time(2_400)..time(3_500)).contains(&recovered.ended),
+        "{}",
+        recovered.ended
+    );
     // With equal timeouts and latencies, every election has a split vote.
-    let stuck = outcome("bugs = ['raft/fixed-timeout']\nnetwork.latency = '1ms'\ndisk.sync = '1ms'");
-    assert_eq!((stuck.violation().map(|check| check.name), stuck.ended), (Some("liveness"), time(20_000)));
+    let stuck =
+        outcome("bugs = ['raft/fixed-timeout']\nnetwork.latency = '1ms'\ndisk.sync = '1ms'");
+    assert_eq!(
+        (stuck.violation().map(|check| check.name), stuck.ended),
+        (Some("liveness"), time(20_000))
+    );
     let without_quorum = outcome("[[faults]]\nkind = 'replace'\ntarget = [0, 1, 2]\nat = '1.5s'");
     assert!(!without_quorum.was_liveness_checked() && without_quorum.ended < time(3_000));
     assert_eq!(outcome("clients.until = '15s'").ended, time(20_000));
@@ -196,27 +299,49 @@ fn clients_skip_operations_only_while_the_cluster_is_calm() {
         let scenario = read(&format!("protocol = 'raft'\nduration = '10s'\n{keys}"));
         run(&scenario, &Seed(1).into()).operations.ok as f64
     };
-    let share =
-        |faults: &str| operations(&format!("{faults}\nclients.calm_share = 0.1")) / operations(faults);
-    let (calm, disturbed) = (share(""), share("faults = [{ kind = 'crash', target = 4, at = '1ms' }]"));
-    assert!((0.1..0.2).contains(&calm) && disturbed == 1.0, "{calm} {disturbed}");
+    let share = |faults: &str| {
+        operations(&format!("{faults}\nclients.calm_share = 0.1")) / operations(faults)
+    };
+    let (calm, disturbed) = (
+        share(""),
+        share("faults = [{ kind = 'crash', target = 4, at = '1ms' }]"),
+    );
+    assert!(
+        (0.1..0.2).contains(&calm) && disturbed == 1.0,
+        "{calm} {disturbed}"
+    );
 }
 
-/// Counts the seeds of 1,000 that select both a value of a setting and a kind of fault. With `--nocapture`, the test
-/// prints the rarest pairs.
+/// Counts the seeds of 1,000 that select both a value of a setting and a kind of fault. With
+/// `--nocapture`, the test prints the rarest pairs.
 #[test]
 fn every_setting_meets_every_compatible_fault() {
     for protocol in ["raft", "multi-paxos", "paxos", "primary-secondary", "abd"] {
         let scenario = shipped::scenario(&format!("hunt/{protocol}"), &[]);
         let swarm = scenario.swarm.as_ref().unwrap();
-        let kinds: Vec<&str> =
-            swarm.kinds.iter().copied().filter(|kind| swarm.may_select_fault_kind(kind)).collect();
+        let kinds: Vec<&str> = swarm
+            .kinds
+            .iter()
+            .copied()
+            .filter(|kind| swarm.may_select_fault_kind(kind))
+            .collect();
         let mut pairs: BTreeMap<(&str, String, &str), u64> = BTreeMap::new();
         for seed in (0..1_000).map(Seed) {
-            let (drawn, selected) =
-                (create_scenario_for_seed(&scenario, seed), swarm.select_fault_kinds(seed));
-            let is_varied = |key: &str| swarm.variations.iter().any(|variation| variation.key == key);
-            for (key, value) in drawn.protocol_settings.iter().filter(|(key, _)| is_varied(key)) {
+            let (drawn, selected) = (
+                create_scenario_for_seed(&scenario, seed),
+                swarm.select_fault_kinds(seed),
+            );
+            let is_varied = |key: &str| {
+                swarm
+                    .variations
+                    .iter()
+                    .any(|variation| variation.key == key)
+            };
+            for (key, value) in drawn
+                .protocol_settings
+                .iter()
+                .filter(|(key, _)| is_varied(key))
+            {
                 for kind in &kinds {
                     *pairs.entry((key, value.to_string(), kind)).or_default() +=
                         u64::from(selected.contains(kind));
@@ -224,7 +349,10 @@ fn every_setting_meets_every_compatible_fault() {
             }
         }
         let restricts = |key: &str, kind: &str| {
-            let variations = swarm.variations.iter().filter(|variation| variation.key == key);
+            let variations = swarm
+                .variations
+                .iter()
+                .filter(|variation| variation.key == key);
             variations
                 .flat_map(|one| [one.unless, one.requiring_faults, one.excluded_faults])
                 .any(|all| all.contains(&kind))
@@ -245,7 +373,10 @@ fn every_setting_meets_every_compatible_fault() {
         {
             let count = pairs[&("reads", "\"lease\"".to_owned(), kind)];
             println!("  leases and {kind}: {count}");
-            assert!(count >= 200, "{protocol}: leases meet {kind} in {count} of 1000 seeds");
+            assert!(
+                count >= 200,
+                "{protocol}: leases meet {kind} in {count} of 1000 seeds"
+            );
         }
     }
 }

@@ -7,36 +7,73 @@ use std::process::Stdio;
 
 use crate::folder::{Ended, Folder};
 
-const EDN: &str = "[{:type :invoke, :f :write, :value [7 3], :process 0, :time 5, :error {:a 1.5}}\n \
-    {:type :info, :f :start, :process :nemesis}\n {:type :ok, :f :write, :value [7 3], :process 0}]\n";
+const EDN: &str = "[{:type :invoke, :f :write, :value [7 3], :process 0, :time 5, :error {:a \
+     1.5}}\n {:type :info, :f :start, :process :nemesis}\n {:type :ok, :f :write, :value [7 3], \
+     :process 0}]\n";
 const JSONL: &str = "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"key\":7,\"value\":3,\"time\":5}\n\
-    {\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"key\":7,\"value\":3}\n";
+     {\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"key\":7,\"value\":3}\n";
 const WRITTEN_EDN: &str = "{:process 0, :type :invoke, :f :write, :key 7, :value 3, :time 5}\n\
     {:process 0, :type :ok, :f :write, :key 7, :value 3}\n";
 
 #[test]
 fn queue_is_an_alias_of_unordered_queue() {
     let folder = Folder::new("unordered-queue");
-    let log = "0\t:invoke\t:enqueue\t1\n0\t:ok\t:enqueue\t1\n0\t:invoke\t:enqueue\t2\n0\t:ok\t:enqueue\t2\n\
-        1\t:invoke\t:dequeue\tnil\n1\t:ok\t:dequeue\t2\n1\t:invoke\t:drain\tnil\n1\t:ok\t:drain\t[1]\n";
+    let log = "0\t:invoke\t:enqueue\t1\n\
+         0\t:ok\t:enqueue\t1\n\
+         0\t:invoke\t:enqueue\t2\n\
+         0\t:ok\t:enqueue\t2\n\
+         1\t:invoke\t:dequeue\tnil\n\
+         1\t:ok\t:dequeue\t2\n\
+         1\t:invoke\t:drain\tnil\n\
+         1\t:ok\t:drain\t[1]\n";
     folder.write("queue.txt", log);
-    assert!(folder.atropos("check queue.txt --model queue").with(0).out.contains("unordered-queue, valid"));
+    assert!(
+        folder
+            .atropos("check queue.txt --model queue")
+            .with(0)
+            .out
+            .contains("unordered-queue, valid")
+    );
     folder.write("lost.txt", log.replace("[1]", "[]"));
     folder.atropos("check lost.txt --model queue").with(1);
-    assert!(folder.atropos("list models").with(0).out.contains("Also called `queue`"));
-    assert!(folder.atropos("explain queue").with(0).out.starts_with("unordered-queue: a model"));
+    assert!(
+        folder
+            .atropos("list models")
+            .with(0)
+            .out
+            .contains("Also called `queue`")
+    );
+    assert!(
+        folder
+            .atropos("explain queue")
+            .with(0)
+            .out
+            .starts_with("unordered-queue: a model")
+    );
 }
 
 #[test]
 fn only_the_owner_may_release_an_owned_mutex() {
     let folder = Folder::new("owned-mutex");
-    let events =
-        [(0, "invoke", "acquire"), (0, "ok", "acquire"), (1, "invoke", "release"), (1, "ok", "release")];
-    let line = |(process, kind, f)| format!("{{:process {process}, :type :{kind}, :f :{f}, :value nil}}\n");
+    let events = [
+        (0, "invoke", "acquire"),
+        (0, "ok", "acquire"),
+        (1, "invoke", "release"),
+        (1, "ok", "release"),
+    ];
+    let line = |(process, kind, f)| {
+        format!("{{:process {process}, :type :{kind}, :f :{f}, :value nil}}\n")
+    };
     folder.write("lock.edn", events.map(line).concat());
     folder.atropos("check lock.edn --model mutex").with(0);
     let ended = folder.atropos("check lock.edn --model owned-mutex").with(1);
-    assert!(ended.out.contains("operation: release null by process 1, completed in line 4"), "{}", ended.out);
+    assert!(
+        ended
+            .out
+            .contains("operation: release null by process 1, completed in line 4"),
+        "{}",
+        ended.out
+    );
     assert!(ended.out.contains("held by process 0"), "{}", ended.out);
 }
 
@@ -44,15 +81,30 @@ fn only_the_owner_may_release_an_owned_mutex() {
 fn export_converts_between_edn_and_jsonl() {
     let folder = Folder::new("export");
     folder.write("jepsen.edn", EDN);
-    let lines = folder.atropos("export jepsen.edn --to jsonl --independent").with(0);
+    let lines = folder
+        .atropos("export jepsen.edn --to jsonl --independent")
+        .with(0);
     assert_eq!((lines.out.as_str(), lines.err.as_str()), (JSONL, ""));
-    let ended = folder.atropos("export jepsen.edn --to jsonl --independent -o out.jsonl").with(0);
-    assert_eq!(ended.out, "out.jsonl is written: 2 events of jepsen.edn as jsonl\n");
+    let ended = folder
+        .atropos("export jepsen.edn --to jsonl --independent -o out.jsonl")
+        .with(0);
+    assert_eq!(
+        ended.out,
+        "out.jsonl is written: 2 events of jepsen.edn as jsonl\n"
+    );
     assert_eq!(folder.read("out.jsonl"), JSONL);
     // Input and output can be the same file.
-    assert_eq!(folder.atropos("export out.jsonl --to edn -o out.jsonl --quiet").with(0).out, "");
+    assert_eq!(
+        folder
+            .atropos("export out.jsonl --to edn -o out.jsonl --quiet")
+            .with(0)
+            .out,
+        ""
+    );
     assert_eq!(folder.read("out.jsonl"), WRITTEN_EDN);
-    folder.atropos("export out.jsonl --format edn --to jsonl -o out.jsonl").with(0);
+    folder
+        .atropos("export out.jsonl --format edn --to jsonl -o out.jsonl")
+        .with(0);
     assert_eq!(folder.read("out.jsonl"), JSONL);
     assert_eq!(folder.files(""), ["jepsen.edn", "out.jsonl"]);
 }
@@ -62,29 +114,58 @@ fn export_converts_between_edn_and_jsonl() {
 fn histories_with_old_mac_line_ends_are_read() {
     let folder = Folder::new("old-line-ends");
     let histories = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/histories");
-    for name in ["register.jsonl", "register.edn", "register.log", "register.txt", "register.json"] {
+    for name in [
+        "register.jsonl",
+        "register.edn",
+        "register.log",
+        "register.txt",
+        "register.json",
+    ] {
         let export = |text: &str| {
             folder.write(name, text);
-            folder.atropos(&format!("export {name} --to jsonl")).with(0).out
+            folder
+                .atropos(&format!("export {name} --to jsonl"))
+                .with(0)
+                .out
         };
         let text = fs::read_to_string(histories.join(name)).unwrap();
         assert_eq!(export(&text.replace('\n', "\r")), export(&text), "{name}");
     }
     folder.write("damaged.jsonl", format!("{JSONL}x\n").replace('\n', "\r"));
     let ended = folder.atropos("check damaged.jsonl").with(2);
-    assert!(ended.err.contains("damaged.jsonl:3:1: expected `{`, found `x`"), "{}", ended.err);
+    assert!(
+        ended
+            .err
+            .contains("damaged.jsonl:3:1: expected `{`, found `x`"),
+        "{}",
+        ended.err
+    );
 }
 
 #[test]
 fn export_reads_stdin_and_writes_to_devices() {
     let folder = Folder::new("pipes");
-    let command = folder.command("export - --to edn").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+    let command = folder
+        .command("export - --to edn")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn();
     let mut child = command.unwrap();
-    child.stdin.take().unwrap().write_all(JSONL.as_bytes()).unwrap();
-    assert_eq!(Ended::new(child.wait_with_output().unwrap()).with(0).out, WRITTEN_EDN);
+    child
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(JSONL.as_bytes())
+        .unwrap();
+    assert_eq!(
+        Ended::new(child.wait_with_output().unwrap()).with(0).out,
+        WRITTEN_EDN
+    );
     if cfg!(unix) {
         folder.write("a.jsonl", JSONL);
-        folder.atropos("export a.jsonl --to edn -o /dev/null").with(0);
+        folder
+            .atropos("export a.jsonl --to edn -o /dev/null")
+            .with(0);
     }
 }
 
@@ -97,28 +178,46 @@ fn failed_export_keeps_the_existing_output_file() {
     let cases = [
         (
             "export cut.edn --to edn -o there.edn",
-            "error: cut.edn:3:49: expected a value, or `}` for the `{` of line 3, column 2, found the end of the file\n",
+            "error: cut.edn:3:49: expected a value, or `}` for the `{` of line 3, column 2, \
+             found the end of the file\n",
         ),
         (
             "export plain.edn --to edn --independent -o there.edn",
             "error: plain.edn:1:1: expected an independent value [key value], found 3",
         ),
-        ("export there.edn --to elle-json", "`elle-json` is only an input format: expected jsonl or edn"),
+        (
+            "export there.edn --to elle-json",
+            "`elle-json` is only an input format: expected jsonl or edn",
+        ),
         (
             "export there.edn --to ednn",
             "unknown format `ednn`: expected one of jsonl, edn; did you mean `edn`?",
         ),
         (
             "export there.edn --to edn --format jsnol",
-            "unknown format `jsnol`: expected one of jsonl, edn, jepsen-log, porcupine, elle-json, porcupine-json; did you mean `jsonl`?",
+            "unknown format `jsnol`: expected one of jsonl, edn, jepsen-log, porcupine, \
+             elle-json, porcupine-json; did you mean `jsonl`?",
         ),
-        ("export gone.edn --to edn", "error: cannot read the history `gone.edn`"),
-        ("export there.edn --to edn -o no/such/folder", "error: cannot write `no/such/folder`"),
-        ("export there.edn --format jsonl --to edn", "error: there.edn:1:2: expected a string, found `:`"),
+        (
+            "export gone.edn --to edn",
+            "error: cannot read the history `gone.edn`",
+        ),
+        (
+            "export there.edn --to edn -o no/such/folder",
+            "error: cannot write `no/such/folder`",
+        ),
+        (
+            "export there.edn --format jsonl --to edn",
+            "error: there.edn:1:2: expected a string, found `:`",
+        ),
     ];
     for (arguments, expected) in cases {
         let ended = folder.atropos(arguments).with(2);
-        assert!(ended.err.contains(expected) && ended.out.is_empty(), "{arguments}\n{}", ended.err);
+        assert!(
+            ended.err.contains(expected) && ended.out.is_empty(),
+            "{arguments}\n{}",
+            ended.err
+        );
     }
     assert_eq!(folder.read("there.edn"), WRITTEN_EDN);
     assert_eq!(folder.files(""), ["cut.edn", "plain.edn", "there.edn"]);
@@ -136,11 +235,21 @@ fn edn_export_of_several_keys_needs_a_key_or_a_folder() {
     let folder = Folder::new("keys");
     folder.write("keys.jsonl", TWO_KEYS);
     for output in ["", "-o out.edn"] {
-        let failed = folder.atropos(&format!("export keys.jsonl --to edn {output}")).with(2);
-        let expected =
-            "keys.jsonl has operations on 2 keys, but Knossos takes an EDN file for the history of one";
-        assert!(failed.err.contains(expected) && failed.out.is_empty(), "{}", failed.err);
-        assert!(failed.err.contains("`--key x`") && failed.err.contains("`-o FOLDER/`"), "{}", failed.err);
+        let failed = folder
+            .atropos(&format!("export keys.jsonl --to edn {output}"))
+            .with(2);
+        let expected = "keys.jsonl has operations on 2 keys, but Knossos takes an EDN file for \
+             the history of one";
+        assert!(
+            failed.err.contains(expected) && failed.out.is_empty(),
+            "{}",
+            failed.err
+        );
+        assert!(
+            failed.err.contains("`--key x`") && failed.err.contains("`-o FOLDER/`"),
+            "{}",
+            failed.err
+        );
     }
     folder.write("spaces.jsonl", TWO_KEYS.replace("\"x\"", "\"x y\""));
     let failed = folder.atropos("export spaces.jsonl --to edn").with(2);
@@ -149,21 +258,57 @@ fn edn_export_of_several_keys_needs_a_key_or_a_folder() {
     // The completion of `x` also has the key, although the source omits it.
     let [x, seven] = ["\"x\", :value 1", "7, :value 2"].map(|rest| {
         let process = u64::from(rest.starts_with('7'));
-        let event =
-            |kind, rest: &str| format!("{{:process {process}, :type :{kind}, :f :write, :key {rest}}}\n");
+        let event = |kind, rest: &str| {
+            format!("{{:process {process}, :type :{kind}, :f :write, :key {rest}}}\n")
+        };
         event("invoke", rest) + &event("ok", rest)
     });
-    assert_eq!(folder.atropos("export keys.jsonl --to edn --key x").with(0).out, x);
-    assert_eq!(folder.atropos("export keys.jsonl --to edn --key 7").with(0).out, seven);
+    assert_eq!(
+        folder
+            .atropos("export keys.jsonl --to edn --key x")
+            .with(0)
+            .out,
+        x
+    );
+    assert_eq!(
+        folder
+            .atropos("export keys.jsonl --to edn --key 7")
+            .with(0)
+            .out,
+        seven
+    );
     let failed = folder.atropos("export keys.jsonl --to edn --key y").with(2);
-    assert!(failed.err.contains("keys.jsonl has no key `y`: expected one of x, 7"), "{}", failed.err);
+    assert!(
+        failed
+            .err
+            .contains("keys.jsonl has no key `y`: expected one of x, 7"),
+        "{}",
+        failed.err
+    );
 
     let ended = folder.atropos("export keys.jsonl --to edn -o out/").with(0);
-    assert_eq!(ended.out, "out/ is written: 4 events of keys.jsonl as edn in 2 files, one for each key\n");
-    assert_eq!((folder.read("out/x.edn"), folder.read("out/7.edn")), (x, seven));
+    assert_eq!(
+        ended.out,
+        "out/ is written: 4 events of keys.jsonl as edn in 2 files, one for each key\n"
+    );
+    assert_eq!(
+        (folder.read("out/x.edn"), folder.read("out/7.edn")),
+        (x, seven)
+    );
     // An existing folder needs no trailing slash.
-    folder.atropos("export keys.jsonl --to jsonl -o out").with(0);
-    assert_eq!(folder.files(""), ["keys.jsonl", "out/7.edn", "out/7.jsonl", "out/x.edn", "out/x.jsonl"]);
+    folder
+        .atropos("export keys.jsonl --to jsonl -o out")
+        .with(0);
+    assert_eq!(
+        folder.files(""),
+        [
+            "keys.jsonl",
+            "out/7.edn",
+            "out/7.jsonl",
+            "out/x.edn",
+            "out/x.jsonl"
+        ]
+    );
     folder.atropos("check out/x.edn").with(0);
     // A JSON Lines file can hold several keys.
     folder.atropos("export keys.jsonl --to jsonl").with(0);
@@ -176,7 +321,13 @@ fn edn_export_of_a_kv_history_is_one_file() {
     let written = folder.atropos("export kv.jsonl --to edn").with(0).out;
     assert_eq!(written.lines().count(), 4);
     folder.write("kv.txt", written);
-    assert!(folder.atropos("check kv.txt --model kv").with(0).out.contains("keys: 2"));
+    assert!(
+        folder
+            .atropos("check kv.txt --model kv")
+            .with(0)
+            .out
+            .contains("keys: 2")
+    );
 }
 
 /// Jepsen writes many histories as one line, so errors need a column.
@@ -187,11 +338,16 @@ fn contradictory_events_are_reported_with_their_position() {
     let json: Write = |process, kind, f| {
         format!(r#"{{"process":{process},"type":"{kind}","f":"{f}","key":"x","value":null}}"#)
     };
-    let edn: Write =
-        |process, kind, f| format!("{{:process {process}, :type :{kind}, :f :{f}, :key \"x\", :value nil}}");
-    let log: Write = |process, kind, f| format!("INFO  jepsen.util - {process}\t:{kind}\t:{f}\tnil");
-    let formats =
-        [("jsonl", json, "", "\n  ", ""), ("elle-json", json, "[", ", ", "]"), ("edn", edn, "[", " ", "]")];
+    let edn: Write = |process, kind, f| {
+        format!("{{:process {process}, :type :{kind}, :f :{f}, :key \"x\", :value nil}}")
+    };
+    let log: Write =
+        |process, kind, f| format!("INFO  jepsen.util - {process}\t:{kind}\t:{f}\tnil");
+    let formats = [
+        ("jsonl", json, "", "\n  ", ""),
+        ("elle-json", json, "[", ", ", "]"),
+        ("edn", edn, "[", " ", "]"),
+    ];
     let formats = formats.into_iter().chain([
         ("edn", edn, "", "\n", ""),
         ("porcupine", edn, "", " ", "\n"),
@@ -201,25 +357,45 @@ fn contradictory_events_are_reported_with_their_position() {
     for (format, write, open, between, close) in formats {
         let first = write(7, "invoke", "get");
         let cases = [
-            (write(7, "invoke", "get"), "process 7 invokes `get` while its `get` of line 1, column "),
-            (write(8, "ok", "get"), "process 8 has no `invoke` before the result of `get`"),
+            (
+                write(7, "invoke", "get"),
+                "process 7 invokes `get` while its `get` of line 1, column ",
+            ),
+            (
+                write(8, "ok", "get"),
+                "process 8 has no `invoke` before the result of `get`",
+            ),
             (
                 write(7, "ok", "put"),
                 "process 7 returns from `put` instead of `get`, which it invoked in line 1, c",
             ),
-            (write(9, "invoke", "gett"), "the model `kv` has no `gett`: expected one of "),
+            (
+                write(9, "invoke", "gett"),
+                "the model `kv` has no `gett`: expected one of ",
+            ),
         ];
         for (event, message) in cases {
             let before = format!("{open}{first}{between}");
             folder.write("history", format!("{before}{event}{close}"));
             // The position of an event in a log is that of its process.
-            let logged = event.find(|c: char| c.is_ascii_digit()).filter(|_| format == "jepsen-log");
-            let (line, start) =
-                (before.lines().count() + usize::from(before.ends_with('\n')), before.rfind('\n'));
-            let column = before.len() - start.map_or(0, |start| start + 1) + logged.unwrap_or(0) + 1;
-            let ended = folder.atropos(&format!("check history --model kv --format {format}")).with(2);
+            let logged = event
+                .find(|c: char| c.is_ascii_digit())
+                .filter(|_| format == "jepsen-log");
+            let (line, start) = (
+                before.lines().count() + usize::from(before.ends_with('\n')),
+                before.rfind('\n'),
+            );
+            let column =
+                before.len() - start.map_or(0, |start| start + 1) + logged.unwrap_or(0) + 1;
+            let ended = folder
+                .atropos(&format!("check history --model kv --format {format}"))
+                .with(2);
             let expected = format!("error: history:{line}:{column}: {message}");
-            assert!(ended.err.starts_with(&expected), "{format}: {}\n{expected}", ended.err);
+            assert!(
+                ended.err.starts_with(&expected),
+                "{format}: {}\n{expected}",
+                ended.err
+            );
         }
     }
 }

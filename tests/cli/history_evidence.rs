@@ -9,7 +9,9 @@ use crate::folder::Folder;
 fn check(history: &str, options: &str, code: i32) -> String {
     let folder = Folder::new("evidence");
     folder.write("history", history);
-    let ended = folder.atropos(&format!("check history {options}")).with(code);
+    let ended = folder
+        .atropos(&format!("check history {options}"))
+        .with(code);
     ended.out + &ended.err
 }
 
@@ -19,14 +21,19 @@ fn check_as_json(history: &str, options: &str, code: i32) -> Value {
     serde_json::from_str(output.lines().next().unwrap()).unwrap()
 }
 
-/// Converts operations such as `write 1 ok 1`, separated by semicolons, to EDN. They run one by one.
+/// Converts operations such as `write 1 ok 1`, separated by semicolons, to EDN. They run one by
+/// one.
 fn edn(operations: &str) -> String {
     let convert = |(process, operation): (usize, &str)| {
         let (f, rest) = operation.trim().split_once(' ').unwrap();
-        let kind = [" ok ", " fail ", " info "].into_iter().find(|kind| rest.contains(kind)).unwrap();
+        let kind = [" ok ", " fail ", " info "]
+            .into_iter()
+            .find(|kind| rest.contains(kind))
+            .unwrap();
         let (input, output) = rest.split_once(kind).unwrap();
-        let event =
-            |kind: &str, value| format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n");
+        let event = |kind: &str, value| {
+            format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n")
+        };
         event("invoke", input) + &event(kind.trim(), output)
     };
     operations.split(';').enumerate().map(convert).collect()
@@ -45,9 +52,16 @@ fn history_without_a_success_is_unknown() {
         "--staleness",
     ] {
         let quiet = check(&history, &format!("{options} -q"), 3);
-        assert!(quiet.starts_with("verdict  unknown (no operation succeeded"), "{options}: {quiet}");
+        assert!(
+            quiet.starts_with("verdict  unknown (no operation succeeded"),
+            "{options}: {quiet}"
+        );
         assert!(!check(&history, options, 3).contains("valid"), "{options}");
-        assert_eq!(check_as_json(&history, options, 3)["note"], "no operation succeeded", "{options}");
+        assert_eq!(
+            check_as_json(&history, options, 3)["note"],
+            "no operation succeeded",
+            "{options}"
+        );
     }
     check(&edn("enqueue 1 info 1"), "--model fifo-queue", 3);
 }
@@ -75,7 +89,10 @@ fn error_fields_of_porcupine_decide_the_outcome() {
     }
 
     let text = check(&porcupine(r#""Err":"ErrVersion""#, "open"), "--model kv", 0);
-    assert!(text.contains("note: ignored the fields `Input.Version`, `Output.Version`\n"), "{text}");
+    assert!(
+        text.contains("note: ignored the fields `Input.Version`, `Output.Version`\n"),
+        "{text}"
+    );
     assert!(
         text.contains("note: `Err \"ErrVersion\"` is read as fail (no effect) in 1 operation\n"),
         "{text}"
@@ -100,43 +117,85 @@ fn unchecked_nil_reads_are_counted_beside_the_verdict() {
         check(&history, "--initial 0 -q", 0),
         "verdict  valid (1 nil read not checked: if nil means no value, add --nil-reads absent)\n"
     );
-    assert_eq!(check_as_json(&history, "--initial 0", 0)["unchecked_nil_reads"], 1);
-    assert_eq!(check_as_json(&history, "--initial 0 --nil-reads absent", 1)["unchecked_nil_reads"], 0);
+    assert_eq!(
+        check_as_json(&history, "--initial 0", 0)["unchecked_nil_reads"],
+        1
+    );
+    assert_eq!(
+        check_as_json(&history, "--initial 0 --nil-reads absent", 1)["unchecked_nil_reads"],
+        0
+    );
 }
 
 #[test]
 fn reads_and_writes_can_be_lists_of_steps() {
-    let history =
-        edn("write [[:w 4 1]] ok [[:w 4 1]]; read [[:r 4 nil] [:r 5 nil]] ok [[:r 4 1] [:r 5 nil]]");
+    let history = edn(
+        "write [[:w 4 1]] ok [[:w 4 1]]; read [[:r 4 nil] [:r 5 nil]] ok [[:r 4 1] [:r 5 nil]]",
+    );
     check(&history, "--model multi-register", 0);
-    check(&history.replace("[:r 4 1]", "[:r 4 2]"), "--model multi-register", 1);
+    check(
+        &history.replace("[:r 4 1]", "[:r 4 2]"),
+        "--model multi-register",
+        1,
+    );
     assert!(check(&history, "--model register", 2).contains("--model multi-register"));
-    assert_eq!(check_as_json(&history, "--model multi-register --initial 0", 0)["unchecked_nil_reads"], 1);
+    assert_eq!(
+        check_as_json(&history, "--model multi-register --initial 0", 0)["unchecked_nil_reads"],
+        1
+    );
 }
 
 #[test]
 fn cas_can_be_key_old_new() {
     let updates = "write [:red :a] ok [:red :a]; cas [:red :a :b] ok [:red :a :b]";
-    check(&edn(&format!("{updates}; read [:red nil] ok [:red :b]; read [:blue nil] ok [:blue nil]")), "", 0);
-    check(&edn(&format!("{updates}; read [:red nil] ok [:red :a]")), "", 1);
-    check(&edn(&format!("{updates}; cas [:red :a :c] ok [:red :a :c]")), "", 1);
+    check(
+        &edn(&format!(
+            "{updates}; read [:red nil] ok [:red :b]; read [:blue nil] ok [:blue nil]"
+        )),
+        "",
+        0,
+    );
+    check(
+        &edn(&format!("{updates}; read [:red nil] ok [:red :a]")),
+        "",
+        1,
+    );
+    check(
+        &edn(&format!("{updates}; cas [:red :a :c] ok [:red :a :c]")),
+        "",
+        1,
+    );
 }
 
 #[test]
 fn final_reads_of_a_counter_contain_all_adds() {
-    let with_reads = |reads: &str| edn(&format!("add 4 ok 4; add -3 ok -3; add 10 info 10; {reads}"));
+    let with_reads = |reads: &str| {
+        edn(&format!(
+            "add 4 ok 4; add -3 ok -3; add 10 info 10; {reads}"
+        ))
+    };
     for (reads, code, lost, unexpected) in [
         ("read nil ok 0; read nil ok 1 :final? true", 0, 0, 0),
         ("read nil ok 0; read nil ok 11", 0, 0, 0),
         ("read nil ok -3", 1, 1, 0),
-        ("read nil ok -3 :final? true; read nil ok 1 :final? true", 1, 1, 0),
+        (
+            "read nil ok -3 :final? true; read nil ok 1 :final? true",
+            1,
+            1,
+            0,
+        ),
         ("read nil ok 5", 1, 0, 1),
         ("read nil ok 99", 1, 0, 1),
         ("read nil info nil", 3, 0, 0),
     ] {
-        let found = &check_as_json(&with_reads(reads), "--model counter --durability", code)["durability"];
+        let found =
+            &check_as_json(&with_reads(reads), "--model counter --durability", code)["durability"];
         assert_eq!(found["lost_at_least"], lost, "{reads}");
-        assert_eq!(found["unexpected"].as_array().unwrap().len(), unexpected, "{reads}");
+        assert_eq!(
+            found["unexpected"].as_array().unwrap().len(),
+            unexpected,
+            "{reads}"
+        );
     }
 }
 
@@ -145,21 +204,31 @@ fn rollback_that_later_writes_hide_is_a_loss() {
     let folder = Folder::new("hidden-rollback");
     folder.write(
         "cut.toml",
-        "protocol = 'primary-secondary'\nduration = '70s'\nprimary-secondary.form = 'asynchronous'\n\
+        "protocol = 'primary-secondary'\n\
+         duration = '70s'\n\
+         primary-secondary.form = 'asynchronous'\n\
          clients = { think = '50ms', until = '60s', read_back = true }\n\
          faults = [{ kind = 'partition', isolate = 0, at = '10s', for = '30s' }]",
     );
     folder.atropos("run cut.toml --out out").with(1);
 
-    // 1309 writes are lost. On one of the five keys, a write is the first operation after the rollback.
+    // 1309 writes are lost. On one of the five keys, a write is the first operation after the
+    // rollback.
     let text = check(&folder.read("out/cut/0x0/history.jsonl"), "--durability", 1);
-    assert!(text.contains("at least 1053 of 2574 acknowledged writes; dirty reads: at least 934;"), "{text}");
+    assert!(
+        text.contains("at least 1053 of 2574 acknowledged writes; dirty reads: at least 934;"),
+        "{text}"
+    );
 }
 
 #[test]
 fn stale_last_read_of_a_running_workload_proves_no_loss() {
-    let stale = "write 1 ok 1; write 2 ok 2; read nil ok 1; read nil ok 2; write 3 ok 3; read nil ok 2";
+    let stale =
+        "write 1 ok 1; write 2 ok 2; read nil ok 1; read nil ok 2; write 3 ok 3; read nil ok 2";
     check(&edn(stale), "--durability", 1);
     let text = check(&edn(&format!("{stale}; write 4 ok 4")), "--durability", 3);
-    assert!(text.contains("Inconclusive: a last read misses a write, but may be stale"), "{text}");
+    assert!(
+        text.contains("Inconclusive: a last read misses a write, but may be stale"),
+        "{text}"
+    );
 }

@@ -13,8 +13,13 @@ use serde_json::Value;
 const MEASURE: &str = "\n[check]\nmeasure = [\"outage\", \"durability\", \"staleness\"]\n";
 
 fn run(text: &str, seed: u64) -> Outcome {
-    let source = Source { path: "measures.toml", name: "measures".to_owned(), text: text.as_bytes() };
-    let scenario = read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)));
+    let source = Source {
+        path: "measures.toml",
+        name: "measures".to_owned(),
+        text: text.as_bytes(),
+    };
+    let scenario =
+        read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)));
     registry::run(&scenario, Seed(seed), &mut ())
 }
 
@@ -45,17 +50,41 @@ fn raft_loses_no_writes_and_is_out_for_one_election() {
     let mut longest = SimDuration::ZERO;
     for seed in 0..10 {
         let outcome = run(&format!("{CRASH}{MEASURE}"), seed);
-        let WriteLosses { acknowledged, lost, dirty_reads, resurrected, failed_seen, .. } = losses(&outcome);
+        let WriteLosses {
+            acknowledged,
+            lost,
+            dirty_reads,
+            resurrected,
+            failed_seen,
+            ..
+        } = losses(&outcome);
         assert_eq!((lost, dirty_reads, resurrected, failed_seen), (0, 0, 0, 0));
-        let ReadStaleness { reads, stale, time_behind, versions_behind, delta } = lags(&outcome);
+        let ReadStaleness {
+            reads,
+            stale,
+            time_behind,
+            versions_behind,
+            delta,
+        } = lags(&outcome);
         let none = Some(SimDuration::ZERO);
-        assert_eq!((stale, time_behind, versions_behind, delta), (0, none, 0, none));
-        assert!(acknowledged > 300 && reads > 300, "{acknowledged} writes, {reads} reads");
+        assert_eq!(
+            (stale, time_behind, versions_behind, delta),
+            (0, none, 0, none)
+        );
+        assert!(
+            acknowledged > 300 && reads > 300,
+            "{acknowledged} writes, {reads} reads"
+        );
         let election = outcome.election.unwrap();
         assert!(election.after_crash);
-        // Operations in flight at the crash can still complete, and clients look for the new leader every 200 ms.
+        // Operations in flight at the crash can still complete, and clients look for the new leader
+        // every 200 ms.
         let (elected, slack) = (election.elected.unwrap(), SimDuration::from_ms(20));
-        let Outage { total, writes, reads } = outage(&outcome);
+        let Outage {
+            total,
+            writes,
+            reads,
+        } = outage(&outcome);
         assert!(
             total + slack >= elected && total <= elected + SimDuration::from_ms(220),
             "{total} {elected}"
@@ -63,8 +92,13 @@ fn raft_loses_no_writes_and_is_out_for_one_election() {
         assert!(writes.unwrap() >= total && reads.unwrap() >= total);
         longest = longest.max(total);
     }
-    let without_crash =
-        outage(&run(&format!("{}{MEASURE}", CRASH.replace("at = \"2s\"", "at = \"5500ms\"")), 0));
+    let without_crash = outage(&run(
+        &format!(
+            "{}{MEASURE}",
+            CRASH.replace("at = \"2s\"", "at = \"5500ms\"")
+        ),
+        0,
+    ));
     assert!(
         without_crash.total < SimDuration::from_ms(30) && longest > SimDuration::from_ms(150),
         "{without_crash:?}"
@@ -73,10 +107,19 @@ fn raft_loses_no_writes_and_is_out_for_one_election() {
 
 #[test]
 fn measures_do_not_change_the_run() {
-    for scenario in [CRASH, include_str!("../../scenarios/bugs/raft/reads-unconfirmed.toml")] {
+    for scenario in [
+        CRASH,
+        include_str!("../../scenarios/bugs/raft/reads-unconfirmed.toml"),
+    ] {
         let (plain, measured) = (run(scenario, 0), run(&format!("{scenario}{MEASURE}"), 0));
-        assert_eq!((plain.digest, plain.verdict), (measured.digest, measured.verdict));
-        assert_eq!((plain.checks, plain.history), (measured.checks, measured.history));
+        assert_eq!(
+            (plain.digest, plain.verdict),
+            (measured.digest, measured.verdict)
+        );
+        assert_eq!(
+            (plain.checks, plain.history),
+            (measured.checks, measured.history)
+        );
         assert_eq!(plain.measures, Default::default());
     }
 }
@@ -86,16 +129,30 @@ fn measures_do_not_change_the_run() {
 fn durability_counts_writes_lost_by_repeated_commands() {
     let scenario = include_str!("../../scenarios/bugs/raft/repeats-commands.toml");
     let outcome = run(&format!("{scenario}{MEASURE}"), 0x28);
-    let WriteLosses { lost, dirty_reads, .. } = losses(&outcome);
-    assert!(outcome.verdict == Verdict::Invalid && lost > 0 && dirty_reads > 0, "{lost} {dirty_reads}");
+    let WriteLosses {
+        lost, dirty_reads, ..
+    } = losses(&outcome);
+    assert!(
+        outcome.verdict == Verdict::Invalid && lost > 0 && dirty_reads > 0,
+        "{lost} {dirty_reads}"
+    );
 }
 
 #[test]
 fn staleness_counts_stale_reads_of_a_deposed_leader() {
     let scenario = include_str!("../../scenarios/bugs/raft/reads-unconfirmed.toml");
     let outcome = run(&format!("{scenario}{MEASURE}"), 0);
-    let ReadStaleness { reads, stale, time_behind, versions_behind, delta } = lags(&outcome);
-    assert!(outcome.verdict == Verdict::Invalid && stale > 10 && stale < reads / 10, "{stale} of {reads}");
+    let ReadStaleness {
+        reads,
+        stale,
+        time_behind,
+        versions_behind,
+        delta,
+    } = lags(&outcome);
+    assert!(
+        outcome.verdict == Verdict::Invalid && stale > 10 && stale < reads / 10,
+        "{stale} of {reads}"
+    );
     // Each partition lasts 600 ms.
     let ms = SimDuration::from_ms;
     assert!(time_behind > Some(ms(100)) && time_behind < Some(ms(700)) && versions_behind > 1);
@@ -108,16 +165,25 @@ fn unavailable_measures_state_the_reason() {
     let reasons = |outcome: &Outcome| {
         let measures = outcome.measures.clone();
         let notes = [
-            measures.durability.map(|measured| (measured.found.is_some(), measured.note)),
-            measures.staleness.map(|measured| (measured.found.is_some(), measured.note)),
-            measures.outage.map(|measured| (measured.found.is_some(), measured.note)),
+            measures
+                .durability
+                .map(|measured| (measured.found.is_some(), measured.note)),
+            measures
+                .staleness
+                .map(|measured| (measured.found.is_some(), measured.note)),
+            measures
+                .outage
+                .map(|measured| (measured.found.is_some(), measured.note)),
         ];
         notes.map(|note| note.expect("the measure was requested"))
     };
     // A violation ends the first run, and `[limits]` the second.
     let scenario = include_str!("../../scenarios/bugs/raft/truncates-always.toml");
     let limited = format!("{CRASH}[limits]\nevents = 4000\n");
-    for (scenario, words) in [(scenario, "by a violation, at "), (&*limited, "after 4000 events")] {
+    for (scenario, words) in [
+        (scenario, "by a violation, at "),
+        (&*limited, "after 4000 events"),
+    ] {
         for (is_taken, note) in reasons(&run(&format!("{scenario}{MEASURE}"), 0)) {
             let note = note.unwrap();
             assert!(
@@ -127,19 +193,32 @@ fn unavailable_measures_state_the_reason() {
         }
     }
     // The model `consensus` has no registers, but its outage can be measured.
-    let paxos = run(&format!("protocol = \"paxos\"\nduration = \"4s\"\n{MEASURE}"), 1);
+    let paxos = run(
+        &format!("protocol = \"paxos\"\nduration = \"4s\"\n{MEASURE}"),
+        1,
+    );
     let [durability, staleness, outage] = reasons(&paxos);
     for (is_taken, note) in [durability, staleness] {
         let note = note.unwrap();
-        assert!(!is_taken && note == "this check needs registers, but the model is consensus", "{note}");
+        assert!(
+            !is_taken && note == "this check needs registers, but the model is consensus",
+            "{note}"
+        );
     }
     assert_eq!(outage, (true, None));
     // A workload without reads, and one without clients.
     let write_only = CRASH.replace("[clients]\n", "[clients]\nreads = 0\ncas = 0\n");
     let outcome = run(&format!("{write_only}{MEASURE}"), 1);
     let [durability, staleness, _] = reasons(&outcome);
-    assert_eq!(durability, (true, None), "the state of the nodes shows losses without a read");
-    assert_eq!(staleness, (false, Some("no read has a known result".to_owned())));
+    assert_eq!(
+        durability,
+        (true, None),
+        "the state of the nodes shows losses without a read"
+    );
+    assert_eq!(
+        staleness,
+        (false, Some("no read has a known result".to_owned()))
+    );
     let Outage { writes, reads, .. } = self::outage(&outcome);
     assert!(writes.is_some() && reads.is_none());
     let idle = CRASH.replace("[clients]\n", "[clients]\ncount = 0\n");
@@ -161,15 +240,21 @@ fn sweep_table(folder: &Folder) -> Vec<csv::StringRecord> {
 fn measures_agree_in_csv_json_summary_and_merge() {
     let folder = Folder::new("measures");
     let scenario = include_str!("../../scenarios/bugs/raft/reads-before-noop.toml");
-    folder.write("late.toml", format!("{scenario}\n[limits]\nevents = 9470\n{MEASURE}"));
+    folder.write(
+        "late.toml",
+        format!("{scenario}\n[limits]\nevents = 9470\n{MEASURE}"),
+    );
     let summary_of = |out: &str| {
-        let from = out.find("durability (data from ").expect("the measure was requested");
+        let from = out
+            .find("durability (data from ")
+            .expect("the measure was requested");
         out[from..].split("\n\n").next().unwrap().to_owned()
     };
     let one = folder.atropos("sweep late.toml --seeds 0..40 --threads 2");
     let text = summary_of(&one.out);
     let table = sweep_table(&folder);
-    let files = ["sweep.csv", "sweep.json"].map(|name| folder.read(&format!("results/late/{name}")));
+    let files =
+        ["sweep.csv", "sweep.json"].map(|name| folder.read(&format!("results/late/{name}")));
     let json: Value = serde_json::from_str(&files[1]).unwrap();
     let column = |name: &str| -> Vec<Option<u64>> {
         let place = table[0].iter().position(|column| column == name).unwrap();
@@ -181,8 +266,14 @@ fn measures_agree_in_csv_json_summary_and_merge() {
     };
     let stale = column("stale_reads");
     let known: Vec<u64> = stale.iter().flatten().copied().collect();
-    assert!(known.len() < 40 && known.len() > 5, "some are cut short: {stale:?}");
-    let (runs, total) = (known.iter().filter(|&&stale| stale > 0).count(), known.iter().sum::<u64>());
+    assert!(
+        known.len() < 40 && known.len() > 5,
+        "some are cut short: {stale:?}"
+    );
+    let (runs, total) = (
+        known.iter().filter(|&&stale| stale > 0).count(),
+        known.iter().sum::<u64>(),
+    );
     assert!(runs > 0);
     let entry = &json["measures"]["staleness"]["stale"];
     assert_eq!(
@@ -192,10 +283,20 @@ fn measures_agree_in_csv_json_summary_and_merge() {
     let outages = column("outage_ns");
     assert_eq!(outages.iter().flatten().count(), known.len());
     let longest = outages.iter().flatten().max().unwrap();
-    assert_eq!(json["measures"]["outage"]["total_ms"]["max"], *longest as f64 / 1e6);
-    let line = text.lines().find(|line| line.starts_with("  stale reads")).unwrap();
+    assert_eq!(
+        json["measures"]["outage"]["total_ms"]["max"],
+        *longest as f64 / 1e6
+    );
+    let line = text
+        .lines()
+        .find(|line| line.starts_with("  stale reads"))
+        .unwrap();
     let figures: Vec<&str> = line.split_whitespace().skip(2).collect();
-    assert_eq!((figures[0], figures[4]), (&*runs.to_string(), &*total.to_string()), "{text}");
+    assert_eq!(
+        (figures[0], figures[4]),
+        (&*runs.to_string(), &*total.to_string()),
+        "{text}"
+    );
     // Merged shards produce identical files.
     fs::remove_dir_all(folder.0.join("results")).unwrap();
     for shard in [2, 0, 1] {
@@ -203,7 +304,10 @@ fn measures_agree_in_csv_json_summary_and_merge() {
     }
     let merged = folder.atropos("merge results");
     assert_eq!(summary_of(&merged.out), text);
-    assert_eq!(["sweep.csv", "sweep.json"].map(|name| folder.read(&format!("results/late/{name}"))), files);
+    assert_eq!(
+        ["sweep.csv", "sweep.json"].map(|name| folder.read(&format!("results/late/{name}"))),
+        files
+    );
 }
 
 #[test]
@@ -212,20 +316,35 @@ fn measures_are_reported_only_on_request() {
     folder.write("late.toml", CRASH);
     let run = folder.atropos("run late.toml").with(0);
     assert!(!run.out.contains("measures"), "{}", run.out);
-    let results: Value = serde_json::from_str(&folder.read("results/late/0x0/results.json")).unwrap();
+    let results: Value =
+        serde_json::from_str(&folder.read("results/late/0x0/results.json")).unwrap();
     assert!(results.get("measures").is_none());
     let sweep = folder.atropos("sweep late.toml --seeds 0..3").with(0);
     assert!(!sweep.out.contains("(data from "), "{}", sweep.out);
     let table = sweep_table(&folder);
-    let first = table[0].iter().position(|column| column == "acknowledged").unwrap();
-    assert!(table[1..].iter().all(|row| row.iter().skip(first).take(14).all(str::is_empty)));
+    let first = table[0]
+        .iter()
+        .position(|column| column == "acknowledged")
+        .unwrap();
+    assert!(
+        table[1..]
+            .iter()
+            .all(|row| row.iter().skip(first).take(14).all(str::is_empty))
+    );
     let summary: Value = serde_json::from_str(&folder.read("results/late/sweep.json")).unwrap();
     assert!(summary.get("measures").is_none());
     // With one requested measure, only that one is reported.
-    let run = folder.atropos("run late.toml --set check.measure=[\"outage\"] --json").with(0);
+    let run = folder
+        .atropos("run late.toml --set check.measure=[\"outage\"] --json")
+        .with(0);
     let json: Value = serde_json::from_str(&run.out).unwrap();
     let names: Vec<&String> = json["measures"].as_object().unwrap().keys().collect();
     assert_eq!(names, ["outage"]);
     assert!(json["measures"]["outage"]["total_ms"].as_f64().unwrap() > 100.0);
-    assert!(run.err.contains("measures\n  outage      no operation completed for "), "{}", run.err);
+    assert!(
+        run.err
+            .contains("measures\n  outage      no operation completed for "),
+        "{}",
+        run.err
+    );
 }

@@ -1,4 +1,5 @@
-//! Output of the reference commands: `explain`, `list`, `schema`, `new`, `completions`, `man` and `--version`.
+//! Output of the reference commands: `explain`, `list`, `schema`, `new`, `completions`, `man` and
+//! `--version`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -83,27 +84,43 @@ network.loss: a key
     // The description contains the default.
     for name in ["clients.arrivals", "swarm.settings", "raft.voters"] {
         let text = run_ok(&folder, &format!("explain {name}"));
-        assert!(text.contains("default") && !text.contains("\n  default  "), "{text}");
+        assert!(
+            text.contains("default") && !text.contains("\n  default  "),
+            "{text}"
+        );
     }
 }
 
 #[test]
 fn explain_without_a_name_lists_all_keys() {
     let text = run_ok(&Folder::new("overview"), "explain");
-    for line in ["[network]  ", "    loss         probability", "  kind = \"crash\"  ", "[[network.link]]  "]
-    {
+    for line in [
+        "[network]  ",
+        "    loss         probability",
+        "  kind = \"crash\"  ",
+        "[[network.link]]  ",
+    ] {
         assert!(text.contains(line), "{line}: {text}");
     }
-    assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
+    assert!(
+        text.lines().all(|line| line.chars().count() <= 100),
+        "{text}"
+    );
 }
 
 #[test]
 fn explain_suggests_the_nearest_name() {
     let folder = Folder::new("unknown");
     let err = run_rejected(&folder, "explain network.los");
-    assert!(err.starts_with("error: unknown name `network.los`; did you mean `network.loss`?\n"), "{err}");
+    assert!(
+        err.starts_with("error: unknown name `network.los`; did you mean `network.loss`?\n"),
+        "{err}"
+    );
     let err = run_rejected(&folder, "explain xyzzy-plugh-plover");
-    assert!(!err.contains("did you mean") && err.contains("atropos list"), "{err}");
+    assert!(
+        !err.contains("did you mean") && err.contains("atropos list"),
+        "{err}"
+    );
 }
 
 #[test]
@@ -114,26 +131,52 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
         "built-in scenarios are listed"
     );
     let write = |name: &str, text: &str| folder.write(&format!("scenarios/{name}"), text);
-    write("raft/good.toml", "description = \"It is good.\"\nprotocol = \"raft\"\n");
+    write(
+        "raft/good.toml",
+        "description = \"It is good.\"\nprotocol = \"raft\"\n",
+    );
     write("bad.toml", "protocol = \"raft\"\nnodes = 0\nseed = -1\n");
     write("layered.toml", "extends = \"raft/good.toml\"\n");
     write("notes.txt", "no scenario");
     let text = run_ok(&folder, "list");
-    for heading in ["scenarios", "protocols", "bugs", "faults", "models", "levels", "checks"] {
-        assert!(text.lines().any(|line| line == heading), "{heading}: {text}");
+    for heading in [
+        "scenarios",
+        "protocols",
+        "bugs",
+        "faults",
+        "models",
+        "levels",
+        "checks",
+    ] {
+        assert!(
+            text.lines().any(|line| line == heading),
+            "{heading}: {text}"
+        );
         let alone = run_ok(&folder, &format!("list {heading}"));
         assert!(text.contains(&alone), "{heading}: {alone}");
     }
     let line = |name: &str| {
-        let lines = text.lines().filter_map(|line| line.trim_start().split_once(' '));
-        lines.filter(|(first, _)| *first == name).map(|(_, doc)| doc.trim_start()).next().unwrap().to_owned()
+        let lines = text
+            .lines()
+            .filter_map(|line| line.trim_start().split_once(' '));
+        lines
+            .filter(|(first, _)| *first == name)
+            .map(|(_, doc)| doc.trim_start())
+            .next()
+            .unwrap()
+            .to_owned()
     };
     assert_eq!([line("raft/good"), line("layered")], ["It is good."; 2]);
-    assert!(line("bad").starts_with("invalid: line 2: ") && line("bad").contains("and 1 more"), "{text}");
+    assert!(
+        line("bad").starts_with("invalid: line 2: ") && line("bad").contains("and 1 more"),
+        "{text}"
+    );
     let json: Value = serde_json::from_str(&run_ok(&folder, "list --json")).unwrap();
     assert_eq!(json.as_object().unwrap().len(), 7);
     let scenarios = json["scenarios"].as_array().unwrap().iter();
-    let scenarios: Vec<&Value> = scenarios.filter(|scenario| !scenario["file"].is_null()).collect();
+    let scenarios: Vec<&Value> = scenarios
+        .filter(|scenario| !scenario["file"].is_null())
+        .collect();
     let names: Vec<_> = scenarios.iter().map(|scenario| &scenario["name"]).collect();
     assert_eq!(names, ["bad", "layered", "raft/good"]);
     assert_eq!(scenarios[0]["file"], "scenarios/bad.toml");
@@ -141,10 +184,22 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
     assert_eq!(scenarios[2]["valid"], true);
     assert_eq!(scenarios[2]["description"], "It is good.");
     assert_eq!(json["bugs"][0]["name"], "raft/commits-old-terms");
-    assert!(json["nemeses"].as_array().unwrap().iter().any(|nemesis| nemesis["name"] == "network.loss"));
+    assert!(
+        json["nemeses"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|nemesis| nemesis["name"] == "network.loss")
+    );
     let one: Value = serde_json::from_str(&run_ok(&folder, "list models --json")).unwrap();
     assert_eq!(one["models"][1]["name"], "cas-register");
-    assert!(json["checks"].as_array().unwrap().iter().any(|check| check["name"] == "causal"));
+    assert!(
+        json["checks"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|check| check["name"] == "causal")
+    );
     assert!(run_ok(&folder, "list --help").contains("Checks of a run: consistency levels,"));
     // Scripts count lines, so long descriptions do not wrap.
     let bugs = json["bugs"].as_array().unwrap().len();
@@ -156,7 +211,10 @@ fn list_prints_all_names_and_marks_invalid_scenarios() {
 fn schema_command_prints_the_committed_schema() {
     let printed = run_ok(&Folder::new("schema"), "schema");
     let committed = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/scenario.schema.json");
-    assert!(printed == fs::read_to_string(committed).unwrap(), "ATROPOS_BLESS=1 cargo test --test reference");
+    assert!(
+        printed == fs::read_to_string(committed).unwrap(),
+        "ATROPOS_BLESS=1 cargo test --test reference"
+    );
 }
 
 #[test]
@@ -165,27 +223,52 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
     let out = run_ok(&folder, "new raft");
     assert!(out.contains("atropos run raft.toml"), "{out}");
     assert_eq!(run_ok(&folder, "validate raft.toml"), "raft.toml: valid\n");
-    let run = folder.atropos("run raft.toml --set duration=15s --json").with(0).out;
+    let run = folder
+        .atropos("run raft.toml --set duration=15s --json")
+        .with(0)
+        .out;
     let run: Value = serde_json::from_str(&run).unwrap();
-    assert_eq!((&run["verdict"], &run["faults"]["crashes"]), (&"valid".into(), &1.into()));
+    assert_eq!(
+        (&run["verdict"], &run["faults"]["crashes"]),
+        (&"valid".into(), &1.into())
+    );
     let starter = run_ok(&folder, "new raft -o -");
     assert_eq!(starter, folder.read("raft.toml"));
     assert!(starter.lines().count() < 40, "{starter}");
-    assert!(starter.contains("`atropos new raft --full -o -` prints all keys"), "{starter}");
+    assert!(
+        starter.contains("`atropos new raft --full -o -` prints all keys"),
+        "{starter}"
+    );
     assert!(run_ok(&folder, "new raft --full -o -").contains("election_timeout_min"));
 
     folder.write("raft.toml", "mine");
     assert!(run_rejected(&folder, "new raft").contains("`raft.toml` already exists"));
     assert_eq!(folder.read("raft.toml"), "mine");
-    assert!(run_rejected(&folder, "new raft -o none/raft.toml").contains("cannot write `none/raft.toml`"));
+    assert!(
+        run_rejected(&folder, "new raft -o none/raft.toml")
+            .contains("cannot write `none/raft.toml`")
+    );
     run_ok(&folder, "new raft --output other.toml");
-    let mut names: Vec<_> =
-        fs::read_dir(&folder.0).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    let mut names: Vec<_> = fs::read_dir(&folder.0)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name())
+        .collect();
     names.sort();
-    assert_eq!(names, ["other.toml", "raft.toml", "results", "scenarios"], "no temporary file is left");
-    let named = folder.command("new raft -o").arg("with space.toml").output().unwrap();
+    assert_eq!(
+        names,
+        ["other.toml", "raft.toml", "results", "scenarios"],
+        "no temporary file is left"
+    );
+    let named = folder
+        .command("new raft -o")
+        .arg("with space.toml")
+        .output()
+        .unwrap();
     let out = String::from_utf8(named.stdout).unwrap();
-    assert!(out.ends_with("\n  atropos run 'with space.toml'\n"), "{out}");
+    assert!(
+        out.ends_with("\n  atropos run 'with space.toml'\n"),
+        "{out}"
+    );
     // A file with several contestants is not a scenario for `atropos run`.
     for (from, command) in [
         ("compare/lan", "compare lan.toml"),
@@ -196,17 +279,27 @@ fn new_scenario_runs_and_never_overwrites_a_file() {
         assert!(out.ends_with(&format!("\n  atropos {command}\n")), "{out}");
     }
     let err = run_rejected(&folder, "new rafft");
-    assert!(err.starts_with("error: there is no protocol `rafft`; did you mean `raft`?\n"), "{err}");
+    assert!(
+        err.starts_with("error: there is no protocol `rafft`; did you mean `raft`?\n"),
+        "{err}"
+    );
 }
 
-/// `.ci/extended` builds and runs `examples/my-protocol`. With `ATROPOS_BLESS=1`, the test writes this package.
+/// `.ci/extended` builds and runs `examples/my-protocol`. With `ATROPOS_BLESS=1`, the test writes
+/// this package.
 #[test]
-#[expect(clippy::disallowed_methods, reason = "`ATROPOS_BLESS` updates the package")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "`ATROPOS_BLESS` updates the package"
+)]
 fn new_protocol_is_the_package_in_examples() {
     let folder = Folder::new("package");
     folder.write("Cargo.toml", "[package]\nname = \"atropos\"\n");
     let mut command = folder.command("new --protocol my-protocol --library ..");
-    let out = command.current_dir(folder.0.join("scenarios")).output().unwrap();
+    let out = command
+        .current_dir(folder.0.join("scenarios"))
+        .output()
+        .unwrap();
     let out = String::from_utf8(out.stdout).unwrap();
     assert!(out.contains("cd my-protocol && cargo run"), "{out}");
     let files = folder.files("scenarios/my-protocol");
@@ -218,11 +311,23 @@ fn new_protocol_is_the_package_in_examples() {
         if std::env::var_os("ATROPOS_BLESS").is_some() {
             fs::write(&committed, &text).unwrap();
         }
-        let expected = fs::read_to_string(&committed).unwrap().replace("\r\n", "\n");
-        assert!(text == expected, "{} is out of date; `ATROPOS_BLESS=1` writes it", committed.display());
+        let expected = fs::read_to_string(&committed)
+            .unwrap()
+            .replace("\r\n", "\n");
+        assert!(
+            text == expected,
+            "{} is out of date; `ATROPOS_BLESS=1` writes it",
+            committed.display()
+        );
     }
-    let again = run_rejected(&folder, "new --protocol my-protocol -o scenarios/my-protocol");
-    assert!(again.contains("cannot create the folder `scenarios/my-protocol`"), "{again}");
+    let again = run_rejected(
+        &folder,
+        "new --protocol my-protocol -o scenarios/my-protocol",
+    );
+    assert!(
+        again.contains("cannot create the folder `scenarios/my-protocol`"),
+        "{again}"
+    );
     for (name, why) in [
         ("raft", "already have a key or section"),
         ("faults", "already have"),
@@ -235,7 +340,10 @@ fn new_protocol_is_the_package_in_examples() {
         ("std", "Cargo does not accept"),
         ("match", "Cargo does not accept"),
     ] {
-        assert!(run_rejected(&folder, &format!("new --protocol {name}")).contains(why), "{name}");
+        assert!(
+            run_rejected(&folder, &format!("new --protocol {name}")).contains(why),
+            "{name}"
+        );
     }
 }
 
@@ -244,7 +352,10 @@ fn library_of_new_protocol_is_a_folder_or_git_address() {
     let folder = Folder::new("library");
     run_ok(&folder, "new --protocol mine");
     let default = format!("atropos = {{ path = {:?} }}\n", env!("CARGO_MANIFEST_DIR"));
-    assert!(folder.read("mine/Cargo.toml").contains(&default), "{default}");
+    assert!(
+        folder.read("mine/Cargo.toml").contains(&default),
+        "{default}"
+    );
     fs::remove_dir_all(folder.0.join("mine")).unwrap();
     for (library, address) in [
         ("file:///srv/atropos", "file:///srv/atropos"),
@@ -253,41 +364,63 @@ fn library_of_new_protocol_is_a_folder_or_git_address() {
     ] {
         run_ok(&folder, &format!("new --protocol mine --library {library}"));
         let manifest = folder.read("mine/Cargo.toml");
-        assert!(manifest.contains(&format!("atropos = {{ git = \"{address}\" }}\n")), "{manifest}");
+        assert!(
+            manifest.contains(&format!("atropos = {{ git = \"{address}\" }}\n")),
+            "{manifest}"
+        );
         fs::remove_dir_all(folder.0.join("mine")).unwrap();
     }
     folder.write("scenarios/Cargo.toml", "[package]\nname = \"other\"\n");
     for library in ["missing", "scenarios", "C:\\atropos"] {
         let err = run_rejected(&folder, &format!("new --protocol mine --library {library}"));
-        assert!(err.contains("is neither a folder with the source of atropos nor a git address"), "{err}");
+        assert!(
+            err.contains("is neither a folder with the source of atropos nor a git address"),
+            "{err}"
+        );
     }
     assert!(!folder.0.join("mine").exists());
 }
 
-/// `docs/results.md` and `docs/sweeps.md` document every file name, JSON field, CSV column and exit code, except for the
-/// counters in `docs/scenario.md`.
+/// `docs/results.md` and `docs/sweeps.md` document every file name, JSON field, CSV column and exit
+/// code, except for the counters in `docs/scenario.md`.
 #[test]
 fn results_page_documents_every_field() {
     let folder = Folder::new("results");
-    folder.write("run.toml", "protocol = \"raft\"\nduration = \"1s\"\n[expect]\nverdict = \"valid\"\n");
+    folder.write(
+        "run.toml",
+        "protocol = \"raft\"\nduration = \"1s\"\n[expect]\nverdict = \"valid\"\n",
+    );
     folder.atropos("run run.toml --seeds 0..2").with(0);
     folder.atropos("run run.toml --seed 7").with(0);
     folder.atropos("replay run.toml --seed 7").with(0);
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
-    let page = ["results.md", "sweeps.md"].map(|page| fs::read_to_string(docs.join(page)).unwrap()).concat();
+    let page = ["results.md", "sweeps.md"]
+        .map(|page| fs::read_to_string(docs.join(page)).unwrap())
+        .concat();
     let mut names = list_names_in_results(&folder);
     assert!(names.len() > 60, "{names:?}");
-    names.retain(|name| !COUNTERS.iter().any(|counter| counter.names.contains(&name.as_str())));
+    names.retain(|name| {
+        !COUNTERS
+            .iter()
+            .any(|counter| counter.names.contains(&name.as_str()))
+    });
     for name in names {
         let named = page.contains(&format!("`{name}`")) || page.contains(&format!("\"{name}\""));
-        assert!(named, "docs/results.md and docs/sweeps.md do not name `{name}`");
+        assert!(
+            named,
+            "docs/results.md and docs/sweeps.md do not name `{name}`"
+        );
     }
     for code in [0, 1, 2, 3, 4, 130] {
         assert!(page.contains(&format!("\n| {code} | ")), "{code}");
     }
     // `docs/scenario.md` says that these files contain both names of a counter.
-    for (file, counters) in [("run/0x7/results.json", "faults"), ("run/sweep.json", "coverage")] {
-        let results: Value = serde_json::from_str(&folder.read(&format!("results/{file}"))).unwrap();
+    for (file, counters) in [
+        ("run/0x7/results.json", "faults"),
+        ("run/sweep.json", "coverage"),
+    ] {
+        let results: Value =
+            serde_json::from_str(&folder.read(&format!("results/{file}"))).unwrap();
         let has_name = ["misses", "faults_skipped"].map(|name| !results[counters][name].is_null());
         assert_eq!(has_name, [true, true], "{file}");
     }
@@ -297,24 +430,44 @@ fn results_page_documents_every_field() {
 fn explain_knows_every_name_in_the_output() {
     let folder = Folder::new("output-names");
     let check = "[check]\nmeasure = [\"durability\", \"staleness\", \"outage\"]\n";
-    folder.write("run.toml", format!("protocol = \"raft\"\nduration = \"1s\"\n{check}"));
+    folder.write(
+        "run.toml",
+        format!("protocol = \"raft\"\nduration = \"1s\"\n{check}"),
+    );
     folder.atropos("replay run.toml --seed 7").with(0);
     folder.atropos("run run.toml --seeds 0..2").with(0);
     folder.atropos("compare run.toml --protocols raft,abd --seeds 0..5");
     let mut names = list_names_in_results(&folder);
     for options in ["--strongest --staleness --durability", "--level causal"] {
-        let checked = folder.atropos(&format!("check results/run/0x7/history.jsonl --json {options}"));
+        let checked = folder.atropos(&format!(
+            "check results/run/0x7/history.jsonl --json {options}"
+        ));
         collect_fields(&serde_json::from_str(&checked.out).unwrap(), &mut names);
     }
-    names.extend(COUNTERS.iter().flat_map(|counter| counter.names).map(|name| name.replace('_', " ")));
     names.extend(
-        ["incarnation", "unfinished", "low coverage", "throughput", "expected_failure"].map(str::to_owned),
+        COUNTERS
+            .iter()
+            .flat_map(|counter| counter.names)
+            .map(|name| name.replace('_', " ")),
+    );
+    names.extend(
+        [
+            "incarnation",
+            "unfinished",
+            "low coverage",
+            "throughput",
+            "expected_failure",
+        ]
+        .map(str::to_owned),
     );
     let names: BTreeSet<String> = names.into_iter().collect();
     let reference = Reference::new(registry::specs());
     // A scenario key with the same name does not describe the output.
     let is_output = |topic: &Topic<'_>| {
-        matches!(topic, Topic::OutputNames(_) | Topic::Counter(_) | Topic::Observation(_))
+        matches!(
+            topic,
+            Topic::OutputNames(_) | Topic::Counter(_) | Topic::Observation(_)
+        )
     };
     let is_unknown = |name: &&String| !reference.find_topics(name).iter().any(is_output);
     let unknown: Vec<&String> = names.iter().filter(is_unknown).collect();
@@ -327,7 +480,9 @@ fn explain_knows_every_name_in_the_output() {
         );
     }
     assert!(run_ok(&folder, "explain messages_sent").contains("messages_sent"));
-    assert!(run_rejected(&folder, "explain mesages_sent").contains("did you mean `messages_sent`?"));
+    assert!(
+        run_rejected(&folder, "explain mesages_sent").contains("did you mean `messages_sent`?")
+    );
 }
 
 /// Returns the names of the files in `results`, and the names of their fields and columns.
@@ -335,7 +490,10 @@ fn list_names_in_results(folder: &Folder) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for file in folder.files("results") {
         names.push(file.rsplit('/').next().unwrap().to_owned());
-        if [".bin", ".html", ".svg"].iter().any(|extension| file.ends_with(extension)) {
+        if [".bin", ".html", ".svg"]
+            .iter()
+            .any(|extension| file.ends_with(extension))
+        {
             continue;
         }
         let text = folder.read(&file);
@@ -370,28 +528,47 @@ fn completions_and_man_pages_cover_all_commands() {
     let folder = Folder::new("man");
     let page = run_ok(&folder, "man");
     for command in [
-        "run", "sweep", "merge", "replay", "check", "export", "validate", "new", "explain", "list", "schema",
-        "man", "shrink",
+        "run", "sweep", "merge", "replay", "check", "export", "validate", "new", "explain", "list",
+        "schema", "man", "shrink",
     ] {
-        assert!(page.contains(&format!("atropos\\-{command}(1)")), "{command}: {page}");
+        assert!(
+            page.contains(&format!("atropos\\-{command}(1)")),
+            "{command}: {page}"
+        );
         let own = run_ok(&folder, &format!("man {command}"));
-        assert!(own.contains(&format!("atropos\\-{command} \\- ")), "{command}: {own}");
+        assert!(
+            own.contains(&format!("atropos\\-{command} \\- ")),
+            "{command}: {own}"
+        );
         for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
             let script = run_ok(&folder, &format!("completions {shell}"));
             assert!(script.contains(command), "{shell} {command}");
         }
     }
     let own = run_ok(&folder, "man run");
-    let title = format!(".TH atropos-run 1 2026-12-21 \"atropos {}\"", env!("CARGO_PKG_VERSION"));
-    assert!(own.contains(&title) && own.contains("even if the bug is planted"), "{own}");
+    let title = format!(
+        ".TH atropos-run 1 2026-12-21 \"atropos {}\"",
+        env!("CARGO_PKG_VERSION")
+    );
+    assert!(
+        own.contains(&title) && own.contains("even if the bug is planted"),
+        "{own}"
+    );
     let script = run_ok(&folder, "completions bash");
-    let new = script.lines().skip_while(|line| !line.ends_with("atropos__subcmd__new)")).nth(1).unwrap();
+    let new = script
+        .lines()
+        .skip_while(|line| !line.ends_with("atropos__subcmd__new)"))
+        .nth(1)
+        .unwrap();
     assert!(
         new.ends_with(" raft paxos multi-paxos primary-secondary abd sharded arangodb aerospike\""),
         "{new}"
     );
     let models = atropos::check::ModelName::NAMES.join(" ");
-    assert!(script.contains(&format!("compgen -W \"{models}\"")), "{script}");
+    assert!(
+        script.contains(&format!("compgen -W \"{models}\"")),
+        "{script}"
+    );
     assert!(run_rejected(&folder, "man runn").contains("did you mean `run`?"));
     run_rejected(&folder, "completions tcsh");
 }
@@ -408,16 +585,30 @@ fn version_includes_the_digest_scheme() {
 #[test]
 fn closed_stdout_pipe_is_not_an_error() {
     let folder = Folder::new("pipe");
-    for arguments in
-        ["explain", "schema", "list --json", "new raft -o -", "completions bash", "man", "explain loss"]
-    {
-        let mut child =
-            folder.command(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    for arguments in [
+        "explain",
+        "schema",
+        "list --json",
+        "new raft -o -",
+        "completions bash",
+        "man",
+        "explain loss",
+    ] {
+        let mut child = folder
+            .command(arguments)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
         let mut out = BufReader::with_capacity(16, child.stdout.take().unwrap());
         out.fill_buf().unwrap();
         drop(out);
         let output = child.wait_with_output().unwrap();
         let err = String::from_utf8(output.stderr).unwrap();
-        assert_eq!((output.status.code(), err.as_str()), (Some(0), ""), "{arguments}");
+        assert_eq!(
+            (output.status.code(), err.as_str()),
+            (Some(0), ""),
+            "{arguments}"
+        );
     }
 }

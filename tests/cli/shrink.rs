@@ -3,18 +3,27 @@
 use crate::folder::Folder;
 use serde_json::Value;
 
-const BUG: &str = "protocol = 'raft'\npreset = 'hunt'\nduration = '8s'\nbugs = ['raft/votes-by-length']\n";
+const BUG: &str =
+    "protocol = 'raft'\npreset = 'hunt'\nduration = '8s'\nbugs = ['raft/votes-by-length']\n";
 
 /// Writes `bug.toml`, and returns its first failing seed.
 fn find_failing_seed(folder: &Folder, text: &str) -> String {
     folder.write("bug.toml", text);
-    let sweep = folder.atropos("sweep bug.toml --seeds 0..300 --max-failures 1 --json").with(1);
+    let sweep = folder
+        .atropos("sweep bug.toml --seeds 0..300 --max-failures 1 --json")
+        .with(1);
     let run: Value = serde_json::from_str(sweep.out.lines().last().unwrap()).unwrap();
     run["seed"].as_str().unwrap().to_owned()
 }
 
 fn shrink(folder: &Folder, arguments: &str) -> Value {
-    serde_json::from_str(&folder.atropos(&format!("shrink bug.toml --json {arguments}")).with(0).out).unwrap()
+    serde_json::from_str(
+        &folder
+            .atropos(&format!("shrink bug.toml --json {arguments}"))
+            .with(0)
+            .out,
+    )
+    .unwrap()
 }
 
 #[test]
@@ -24,29 +33,49 @@ fn shrunk_scenario_is_small_and_fails_on_its_own() {
     let report = shrink(&folder, &format!("--seed {seed} --effort 3"));
     let original = |key: &str| report["original"][key].as_u64().unwrap();
     let shrunk = |key: &str| report["shrunk"][key].as_u64().unwrap();
-    assert!(shrunk("faults") <= 5 && shrunk("operations") <= 10, "{report:#}");
+    assert!(
+        shrunk("faults") <= 5 && shrunk("operations") <= 10,
+        "{report:#}"
+    );
     assert!(
         shrunk("faults") * 5 < original("faults") && shrunk("events") * 5 < original("events"),
         "{report:#}"
     );
     let text = folder.read(report["file"].as_str().unwrap());
     assert!(
-        !["every", "when", "preset", "swarm"].iter().any(|key| text.contains(&format!("\n{key}"))),
+        !["every", "when", "preset", "swarm"]
+            .iter()
+            .any(|key| text.contains(&format!("\n{key}"))),
         "{text}"
     );
     let faults = report["ablation"]["faults"].as_array().unwrap();
     assert_eq!(faults.len(), text.matches("[[faults]]").count());
-    assert!(faults.iter().all(|fault| text.contains(fault["fault"].as_str().unwrap())), "{text}");
+    assert!(
+        faults
+            .iter()
+            .all(|fault| text.contains(fault["fault"].as_str().unwrap())),
+        "{text}"
+    );
     let futures = report["ablation"]["futures"].as_array().unwrap();
     let failing = |point: Option<&Value>| point.unwrap()["failing"].as_u64().unwrap();
-    assert!(failing(futures.first()) < failing(futures.last()), "{report:#}");
+    assert!(
+        failing(futures.first()) < failing(futures.last()),
+        "{report:#}"
+    );
 
     let other = Folder::new("shrink-elsewhere");
     other.write("small.toml", &text);
-    let run: Value = serde_json::from_str(&other.atropos("run small.toml --json").with(0).out).unwrap();
-    assert_eq!((&run["verdict"], &run["digest"]), (&"invalid".into(), &report["digest"]));
+    let run: Value =
+        serde_json::from_str(&other.atropos("run small.toml --json").with(0).out).unwrap();
+    assert_eq!(
+        (&run["verdict"], &run["digest"]),
+        (&"invalid".into(), &report["digest"])
+    );
     let fixed = other.atropos("run small.toml --set bugs=[] --json").out;
-    assert!(fixed.contains("\"verdict\"") && !fixed.contains("\"invalid\""), "{fixed}");
+    assert!(
+        fixed.contains("\"verdict\"") && !fixed.contains("\"invalid\""),
+        "{fixed}"
+    );
     let page = folder.read(&format!("results/bug/shrunk-{seed}/timeline.html"));
     assert!(page.contains("The failure needs"));
 }
@@ -59,7 +88,10 @@ fn result_does_not_depend_on_threads() {
         "protocol = 'abd'\npreset = 'hunt'\nduration = '8s'\nbugs = ['abd/amnesia']",
     );
     let [one, three] = [1, 3].map(|threads| {
-        shrink(&folder, &format!("--seed {seed} --effort 1 --threads {threads} --out {threads}"));
+        shrink(
+            &folder,
+            &format!("--seed {seed} --effort 1 --threads {threads} --out {threads}"),
+        );
         ["scenario.toml", "shrink.json"]
             .map(|file| folder.read(&format!("{threads}/bug/shrunk-{seed}/{file}")))
     });
@@ -74,8 +106,14 @@ fn time_limit_keeps_a_scenario_with_its_files() {
     let seed = find_failing_seed(&folder, &format!("{BUG}{network}"));
     let report = shrink(&folder, &format!("--seed {seed} --for 1ns"));
     std::fs::remove_file(folder.0.join("scenarios/measured.csv")).unwrap();
-    assert!(folder.read(report["file"].as_str().unwrap()).contains("0-measured.csv"));
-    folder.atropos(&format!("run {}", report["file"].as_str().unwrap())).with(0);
+    assert!(
+        folder
+            .read(report["file"].as_str().unwrap())
+            .contains("0-measured.csv")
+    );
+    folder
+        .atropos(&format!("run {}", report["file"].as_str().unwrap()))
+        .with(0);
 }
 
 const SKIPS_REPLICATION: &str = "protocol = 'aerospike'
@@ -105,13 +143,22 @@ fn unfinished_search_keeps_a_smaller_saved_result() {
 
     let large = shrink(&folder, "--for 1ns");
     let small = shrink(&folder, "--effort 1");
-    assert!(count_operations(&small) < count_operations(&large), "{small:#}");
+    assert!(
+        count_operations(&small) < count_operations(&large),
+        "{small:#}"
+    );
     let saved = read_files();
 
     let kept = shrink(&folder, "--for 1ns");
-    assert_eq!((&kept["kept_saved_result"], &kept["shrunk"]), (&true.into(), &small["shrunk"]));
+    assert_eq!(
+        (&kept["kept_saved_result"], &kept["shrunk"]),
+        (&true.into(), &small["shrunk"])
+    );
     let text = folder.atropos("shrink bug.toml --for 1ns").with(0).out;
-    assert!(text.contains("is smaller than the result of this search"), "{text}");
+    assert!(
+        text.contains("is smaller than the result of this search"),
+        "{text}"
+    );
     assert!(read_files() == saved);
 
     let other_settings = shrink(&folder, "--for 1ns --set clients.keys=7");
@@ -151,8 +198,14 @@ timers = 'fast'";
 
     let report = shrink(&folder, "--for 1ns --set check.levels=['linearizable']");
     let scenario = folder.read(report["file"].as_str().unwrap());
-    assert!(scenario.contains("failed sync") && scenario.contains("(`disk.fail_sync`)"), "{scenario}");
-    assert!(report["original"]["faults"].as_u64() > Some(0) && report["shrunk"]["faults"].as_u64() > Some(0));
+    assert!(
+        scenario.contains("failed sync") && scenario.contains("(`disk.fail_sync`)"),
+        "{scenario}"
+    );
+    assert!(
+        report["original"]["faults"].as_u64() > Some(0)
+            && report["shrunk"]["faults"].as_u64() > Some(0)
+    );
     assert_eq!(report["explicit_faults"], false);
 }
 
@@ -164,7 +217,9 @@ fn unwritable_result_is_an_error() {
     std::fs::create_dir_all(folder.0.join("results/bug/shrunk-0x0/timeline.html")).unwrap();
 
     for out in ["file", "results"] {
-        let ended = folder.atropos(&format!("shrink bug.toml --out {out}")).with(2);
+        let ended = folder
+            .atropos(&format!("shrink bug.toml --out {out}"))
+            .with(2);
         assert!(ended.err.contains("cannot write"), "{}", ended.err);
     }
 }
@@ -174,7 +229,13 @@ fn passing_seed_is_an_error_and_writes_nothing() {
     let folder = Folder::new("shrink-valid");
     folder.write("good.toml", "protocol = 'raft'\nduration = '1s'");
     let ended = folder.atropos("shrink good.toml --seed 7").with(2);
-    assert!(ended.err.contains("seed 0x7 does not fail: its verdict is `valid`"), "{}", ended.err);
+    assert!(
+        ended
+            .err
+            .contains("seed 0x7 does not fail: its verdict is `valid`"),
+        "{}",
+        ended.err
+    );
     assert_eq!(folder.files("results"), [""; 0]);
 }
 
@@ -182,7 +243,8 @@ fn passing_seed_is_an_error_and_writes_nothing() {
 fn changed_run_shows_the_first_different_event() {
     let folder = Folder::new("shrink-changed");
     folder.write("good.toml", "protocol = 'raft'\nduration = '1s'");
-    let run: Value = serde_json::from_str(&folder.atropos("run good.toml --json").with(0).out).unwrap();
+    let run: Value =
+        serde_json::from_str(&folder.atropos("run good.toml --json").with(0).out).unwrap();
     let results = folder.read("results/good/0x0/results.json");
     folder.write(
         "results/good/0x0/results.json",
@@ -192,5 +254,11 @@ fn changed_run_shows_the_first_different_event() {
     trail[2 * 99] ^= 1;
     folder.write("results/good/0x0/trail.bin", trail);
     let ended = folder.atropos("shrink good.toml").with(4);
-    assert!(ended.err.contains("The first event that differs is event 100:\n     100  "), "{}", ended.err);
+    assert!(
+        ended
+            .err
+            .contains("The first event that differs is event 100:\n     100  "),
+        "{}",
+        ended.err
+    );
 }

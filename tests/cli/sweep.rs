@@ -1,5 +1,5 @@
-//! `atropos sweep` and `atropos merge`: results do not depend on threads, shards or interruptions, and
-//! `merge` rejects shards of different sweeps.
+//! `atropos sweep` and `atropos merge`: results do not depend on threads, shards or interruptions,
+//! and `merge` rejects shards of different sweeps.
 
 use std::fs;
 use std::process::Stdio;
@@ -12,9 +12,18 @@ const CUT: &str = "protocol = \"raft\"\nnodes = 3\nduration = \"1s\"\n[network]\
     [[faults]]\nkind = \"partition\"\nisolate = \"leader\"\nat = \"600ms\"\nfor = \"200ms\"\n";
 
 /// A bug that needs crashes and fails in some seeds.
-const BROKEN: &str = "protocol = \"raft\"\nnodes = 3\nduration = \"9s\"\nbugs = [\"raft/vote-not-persisted\"]\n\
-    [network]\nloss = 0.2\nlatency = { uniform = [\"1ms\", \"80ms\"] }\n\
-    [[faults]]\nkind = \"crash\"\ntarget = \"random\"\nevery = \"130ms\"\nfor = \"20ms\"\n";
+const BROKEN: &str = "protocol = \"raft\"\n\
+     nodes = 3\n\
+     duration = \"9s\"\n\
+     bugs = [\"raft/vote-not-persisted\"]\n\
+     [network]\n\
+     loss = 0.2\n\
+     latency = { uniform = [\"1ms\", \"80ms\"] }\n\
+     [[faults]]\n\
+     kind = \"crash\"\n\
+     target = \"random\"\n\
+     every = \"130ms\"\n\
+     for = \"20ms\"\n";
 
 /// The output of a sweep without its duration and the regression seeds that it saved.
 fn stable_output(ended: &Ended) -> String {
@@ -34,10 +43,20 @@ fn results(folder: &Folder, scenario: &str) -> [String; 2] {
 fn results_do_not_depend_on_threads_or_shards() {
     let folder = Folder::new("shards");
     folder.write("broken.toml", BROKEN);
-    let one = folder.atropos("sweep broken.toml --seeds 5..=64 --threads 1 --regressions one").with(1);
+    let one = folder
+        .atropos("sweep broken.toml --seeds 5..=64 --threads 1 --regressions one")
+        .with(1);
     let expected = (stable_output(&one), results(&folder, "broken"));
-    assert!(one.out.contains("\nbroken: raft, seeds 5..65\n"), "{}", one.out);
-    assert!(one.out.contains("\n  election-safety/two-leaders  "), "{}", one.out);
+    assert!(
+        one.out.contains("\nbroken: raft, seeds 5..65\n"),
+        "{}",
+        one.out
+    );
+    assert!(
+        one.out.contains("\n  election-safety/two-leaders  "),
+        "{}",
+        one.out
+    );
     // The replay command starts shortly before the violation.
     let replay = one.out.lines().last().unwrap();
     assert!(
@@ -45,13 +64,23 @@ fn results_do_not_depend_on_threads_or_shards() {
         "{replay}"
     );
     assert_eq!(expected.1[0].lines().count(), 61);
-    let two = folder.atropos("sweep broken.toml --seeds 5..=64 --threads 2 --regressions two").with(1);
+    let two = folder
+        .atropos("sweep broken.toml --seeds 5..=64 --threads 2 --regressions two")
+        .with(1);
     assert_eq!((stable_output(&two), results(&folder, "broken")), expected);
     fs::remove_dir_all(folder.0.join("results")).unwrap();
     for shard in [6, 0, 3, 1, 5, 2, 4] {
-        let ended = folder.atropos(&format!("sweep broken.toml --seeds 5..=64 --shard {shard}/7"));
+        let ended = folder.atropos(&format!(
+            "sweep broken.toml --seeds 5..=64 --shard {shard}/7"
+        ));
         assert!(matches!(ended.code, Some(0 | 1)), "{ended:#?}");
-        assert!(ended.out.contains(&format!("results/broken/shards/{shard}-of-7.shard\n")), "{}", ended.out);
+        assert!(
+            ended
+                .out
+                .contains(&format!("results/broken/shards/{shard}-of-7.shard\n")),
+            "{}",
+            ended.out
+        );
         // Running a shard again produces the same file.
         if shard == 3 {
             let name = "results/broken/shards/3-of-7.shard";
@@ -62,11 +91,17 @@ fn results_do_not_depend_on_threads_or_shards() {
     }
     assert!(!folder.0.join("results/broken/sweep.csv").exists());
     let merged = folder.atropos("merge results").with(1);
-    assert_eq!((stable_output(&merged), results(&folder, "broken")), expected);
+    assert_eq!(
+        (stable_output(&merged), results(&folder, "broken")),
+        expected
+    );
     let json = folder.atropos("merge results/broken --json").with(1);
     let json: Value = serde_json::from_str(&json.out).unwrap();
     assert_eq!(json, serde_json::from_str::<Value>(&expected.1[1]).unwrap());
-    assert_eq!((&json["seeds"], &json["verdict"]), (&"5..65".into(), &"invalid".into()));
+    assert_eq!(
+        (&json["seeds"], &json["verdict"]),
+        (&"5..65".into(), &"invalid".into())
+    );
     assert_eq!(json["kinds"][0]["count"], json["failures"]);
 }
 
@@ -75,18 +110,30 @@ fn merge_lists_missing_shards() {
     let folder = Folder::new("missing");
     folder.write("cut.toml", CUT);
     for shard in [0, 2] {
-        folder.atropos(&format!("sweep cut.toml --seeds 0..9 --shard {shard}/4")).with(0);
+        folder
+            .atropos(&format!("sweep cut.toml --seeds 0..9 --shard {shard}/4"))
+            .with(0);
     }
     let ended = folder.atropos("merge results").with(3);
-    assert!(ended.out.contains("missing  shard 1/4\nmissing  shard 3/4\n"), "{}", ended.out);
     assert!(
-        ended.out.contains("\nverdict  unknown; shards are missing: these are 4 of 9 seeds\n"),
+        ended
+            .out
+            .contains("missing  shard 1/4\nmissing  shard 3/4\n"),
+        "{}",
+        ended.out
+    );
+    assert!(
+        ended
+            .out
+            .contains("\nverdict  unknown; shards are missing: these are 4 of 9 seeds\n"),
         "{}",
         ended.out
     );
     assert!(!folder.0.join("results/cut/sweep.csv").exists());
     for shard in [1, 3] {
-        folder.atropos(&format!("sweep cut.toml --seeds 0..9 --shard {shard}/4")).with(0);
+        folder
+            .atropos(&format!("sweep cut.toml --seeds 0..9 --shard {shard}/4"))
+            .with(0);
     }
     folder.atropos("merge results").with(0);
     assert_eq!(folder.read("results/cut/sweep.csv").lines().count(), 10);
@@ -117,7 +164,10 @@ fn merge_rejects_shards_with_different_settings() {
     make("cut.toml --seeds 0..6 --shard 1/2 --check-determinism");
     rejects("have different uses of --check-determinism");
     make("other.toml --seeds 0..6 --shard 1/2 --out elsewhere");
-    folder.write(&path("1-of-2"), folder.read("elsewhere/other/shards/1-of-2.shard"));
+    folder.write(
+        &path("1-of-2"),
+        folder.read("elsewhere/other/shards/1-of-2.shard"),
+    );
     rejects("have different scenarios");
     folder.write(&path("2-of-3"), folder.read(&path("1-of-2")));
     let ended = folder.atropos("merge results/cut").with(2);
@@ -129,10 +179,16 @@ fn merge_rejects_shards_with_different_settings() {
     rejects("is not a valid shard");
     folder.write("cut.toml", CUT.replace("0.01", "0.03"));
     rejects("the scenario `cut.toml` has changed since the shard");
-    folder.write("cut.toml", format!("{CUT}[[expect]]\nsometimes = \"crashes\"\n"));
+    folder.write(
+        "cut.toml",
+        format!("{CUT}[[expect]]\nsometimes = \"crashes\"\n"),
+    );
     rejects("the scenario `cut.toml` has changed since the shard");
     let ended = folder.atropos("merge scenarios").with(2);
-    assert!(ended.err.contains("`scenarios` contains no shards"), "{ended:#?}");
+    assert!(
+        ended.err.contains("`scenarios` contains no shards"),
+        "{ended:#?}"
+    );
 }
 
 /// The shard as another version of atropos would have written it.
@@ -145,7 +201,9 @@ fn merge_rejects_shards_of_another_version() {
     use std::hash::Hasher;
     let folder = Folder::new("version");
     folder.write("cut.toml", CUT);
-    folder.atropos("sweep cut.toml --seeds 0..2 --shard 0/1").with(0);
+    folder
+        .atropos("sweep cut.toml --seeds 0..2 --shard 0/1")
+        .with(0);
     let path = "results/cut/shards/0-of-1.shard";
     let text = of_version(&folder.read(path), "9");
     let rows: Vec<&str> = text.lines().collect();
@@ -160,29 +218,45 @@ fn merge_rejects_shards_of_another_version() {
     );
 }
 
-/// A killed sweep or merge leaves complete files or none. Running it again gives the same results as an
-/// uninterrupted run.
+/// A killed sweep or merge leaves complete files or none. Running it again gives the same results
+/// as an uninterrupted run.
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the test needs to kill the process at different times")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the test needs to kill the process at different times"
+)]
 fn killed_sweeps_leave_complete_files_and_can_be_rerun() {
     let folder = Folder::new("killed");
     folder.write("broken.toml", BROKEN);
-    folder.atropos("sweep broken.toml --seeds 0..45 --out calm").with(1);
+    folder
+        .atropos("sweep broken.toml --seeds 0..45 --out calm")
+        .with(1);
     let calm = ["sweep.csv", "sweep.json"].map(|name| folder.read(&format!("calm/broken/{name}")));
     let kill = |arguments: &str, after: u64| {
         let mut command = folder.command(arguments);
-        let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        let mut child = command
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
         std::thread::sleep(Duration::from_millis(after));
         child.kill().unwrap();
         child.wait().unwrap();
     };
     let sweep = |shard| format!("sweep broken.toml --seeds 0..45 --shard {shard}/3");
-    for (attempt, after) in [0, 3, 10, 25, 60, 120, 250, 500, 5, 40].into_iter().enumerate() {
+    for (attempt, after) in [0, 3, 10, 25, 60, 120, 250, 500, 5, 40]
+        .into_iter()
+        .enumerate()
+    {
         kill(&sweep(attempt % 3), after);
         // Existing shards are complete.
         let merged = folder.atropos("merge results");
-        let none = merged.err.contains("contains no shards") || merged.err.contains("cannot read the folder");
-        assert!(none || matches!(merged.code, Some(0 | 1 | 3)), "{merged:#?}");
+        let none = merged.err.contains("contains no shards")
+            || merged.err.contains("cannot read the folder");
+        assert!(
+            none || matches!(merged.code, Some(0 | 1 | 3)),
+            "{merged:#?}"
+        );
     }
     for shard in 0..3 {
         folder.atropos(&sweep(shard));
@@ -201,30 +275,70 @@ fn sweep_interleaves_scenarios_and_reports_each() {
     let folder = Folder::new("several");
     folder.write("scenarios/raft/cut.toml", CUT);
     folder.write("scenarios/raft/broken.toml", BROKEN);
-    folder.write("scenarios/idle.toml", format!("{CUT}[clients]\ncount = 0\n"));
+    folder.write(
+        "scenarios/idle.toml",
+        format!("{CUT}[clients]\ncount = 0\n"),
+    );
     let ended = folder.atropos("sweep scenarios/raft --seeds 0..30").with(1);
-    assert!(ended.out.contains("\nraft/broken: raft, seeds 0..30\n"), "{}", ended.out);
-    assert!(ended.out.contains("\nraft/cut: raft, seeds 0..30\n"), "{}", ended.out);
+    assert!(
+        ended.out.contains("\nraft/broken: raft, seeds 0..30\n"),
+        "{}",
+        ended.out
+    );
+    assert!(
+        ended.out.contains("\nraft/cut: raft, seeds 0..30\n"),
+        "{}",
+        ended.out
+    );
     let last = ended.out.lines().last().unwrap();
-    assert!(last.starts_with("together 2 scenarios, 60 runs in "), "{last}");
-    assert!(last.ends_with(" s: 1 scenario not valid or not as expected"), "{last}");
+    assert!(
+        last.starts_with("together 2 scenarios, 60 runs in "),
+        "{last}"
+    );
+    assert!(
+        last.ends_with(" s: 1 scenario not valid or not as expected"),
+        "{last}"
+    );
     assert!(!ended.out.contains("seeds a second"), "{}", ended.out);
     for scenario in ["raft/cut", "raft/broken"] {
         assert_eq!(results(&folder, scenario)[0].lines().count(), 31);
     }
-    let json = folder.atropos("sweep raft/cut scenarios/idle.toml --seeds 0..2 --json").with(3);
-    let lines: Vec<Value> = json.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let order: Vec<_> =
-        lines.iter().map(|line| (line["scenario"].as_str().unwrap(), &line["seed"])).collect();
+    let json = folder
+        .atropos("sweep raft/cut scenarios/idle.toml --seeds 0..2 --json")
+        .with(3);
+    let lines: Vec<Value> = json
+        .out
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
+    let order: Vec<_> = lines
+        .iter()
+        .map(|line| (line["scenario"].as_str().unwrap(), &line["seed"]))
+        .collect();
     let seeds = ["0x0", "0x1"].map(Value::from);
-    let expected =
-        [("raft/cut", &seeds[0]), ("idle", &seeds[0]), ("raft/cut", &seeds[1]), ("idle", &seeds[1])];
+    let expected = [
+        ("raft/cut", &seeds[0]),
+        ("idle", &seeds[0]),
+        ("raft/cut", &seeds[1]),
+        ("idle", &seeds[1]),
+    ];
     assert_eq!(order, expected);
     folder.write("cut.toml", CUT);
-    let twice = folder.atropos("sweep raft/cut scenarios/raft/cut.toml").with(2);
-    assert!(twice.err.contains("both have the name raft/cut"), "{}", twice.err);
+    let twice = folder
+        .atropos("sweep raft/cut scenarios/raft/cut.toml")
+        .with(2);
+    assert!(
+        twice.err.contains("both have the name raft/cut"),
+        "{}",
+        twice.err
+    );
     let none = folder.atropos("sweep results").with(2);
-    assert!(none.err.contains("there is no scenario in the folder `results`"), "{}", none.err);
+    assert!(
+        none.err
+            .contains("there is no scenario in the folder `results`"),
+        "{}",
+        none.err
+    );
 }
 
 #[test]
@@ -233,29 +347,70 @@ fn sweep_stops_at_max_failures_or_time_limit() {
     folder.write("broken.toml", BROKEN);
     folder.write("cut.toml", CUT);
     for threads in [1, 2] {
-        let ended = folder
-            .atropos(&format!("sweep broken.toml --seeds 0..1000000 --max-failures 2 --threads {threads}"));
+        let ended = folder.atropos(&format!(
+            "sweep broken.toml --seeds 0..1000000 --max-failures 2 --threads {threads}"
+        ));
         let ended = ended.with(1);
-        let row = ended.out.lines().find(|line| line.starts_with("  election-safety/")).unwrap();
-        assert_eq!(row.split_whitespace().rev().nth(1), Some("2"), "{}", ended.out);
-        assert!(ended.out.contains("; ended by --max-failures after "), "{}", ended.out);
+        let row = ended
+            .out
+            .lines()
+            .find(|line| line.starts_with("  election-safety/"))
+            .unwrap();
+        assert_eq!(
+            row.split_whitespace().rev().nth(1),
+            Some("2"),
+            "{}",
+            ended.out
+        );
+        assert!(
+            ended.out.contains("; ended by --max-failures after "),
+            "{}",
+            ended.out
+        );
         // The sweep stops directly after the last failure.
         let table = folder.read("results/broken/sweep.csv");
-        assert!(table.lines().last().unwrap().contains(",invalid,election-safety,"), "{table}");
+        assert!(
+            table
+                .lines()
+                .last()
+                .unwrap()
+                .contains(",invalid,election-safety,"),
+            "{table}"
+        );
     }
-    let ended = folder.atropos("sweep cut.toml --for 1s --seeds 7..900000").with(0);
+    let ended = folder
+        .atropos("sweep cut.toml --for 1s --seeds 7..900000")
+        .with(0);
     let table = folder.read("results/cut/sweep.csv");
-    let seeds: Vec<&str> = table.lines().skip(1).map(|row| row.split(',').next().unwrap()).collect();
-    let expected: Vec<String> = (7..7 + seeds.len()).map(|seed| format!("{seed:#x}")).collect();
+    let seeds: Vec<&str> = table
+        .lines()
+        .skip(1)
+        .map(|row| row.split(',').next().unwrap())
+        .collect();
+    let expected: Vec<String> = (7..7 + seeds.len())
+        .map(|seed| format!("{seed:#x}"))
+        .collect();
     assert_eq!(seeds, expected);
     let range = format!("cut: raft, seeds 7..{}\n", 7 + seeds.len());
-    assert!(!seeds.is_empty() && ended.out.contains(&range), "{range}{}", ended.out);
-    for arguments in ["--shard 0/2 --for 1s", "--shard 2/2", "--max-failures 0", "--seeds 0..3 --shard 1/4"] {
-        folder.atropos(&format!("sweep cut.toml {arguments}")).with(2);
+    assert!(
+        !seeds.is_empty() && ended.out.contains(&range),
+        "{range}{}",
+        ended.out
+    );
+    for arguments in [
+        "--shard 0/2 --for 1s",
+        "--shard 2/2",
+        "--max-failures 0",
+        "--seeds 0..3 --shard 1/4",
+    ] {
+        folder
+            .atropos(&format!("sweep cut.toml {arguments}"))
+            .with(2);
     }
 }
 
-/// `merge` lists an interrupted shard as missing. The interrupted shard never replaces a complete one.
+/// `merge` lists an interrupted shard as missing. The interrupted shard never replaces a complete
+/// one.
 #[cfg(unix)]
 #[test]
 fn interrupted_shard_does_not_replace_a_complete_one() {
@@ -265,11 +420,21 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
     folder.write("cut.toml", CUT);
     let interrupted = |arguments: &str| {
         let mut command = folder.command(arguments);
-        let mut sweep = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let mut sweep = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
         let mut out = BufReader::new(sweep.stdout.take().unwrap());
         out.read_line(&mut String::new()).unwrap();
         let kill = format!("kill -TERM {}", sweep.id());
-        assert!(std::process::Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+        assert!(
+            std::process::Command::new("sh")
+                .args(["-c", &kill])
+                .status()
+                .unwrap()
+                .success()
+        );
         std::io::copy(&mut out, &mut std::io::sink()).unwrap();
         sweep.wait().unwrap().signal()
     };
@@ -277,16 +442,32 @@ fn interrupted_shard_does_not_replace_a_complete_one() {
     assert_eq!(signal, Some(15));
     let path = "results/cut/shards/0-of-2.shard";
     let text = folder.read(path);
-    let rows: u64 = text.lines().last().unwrap().split(',').nth(1).unwrap().parse().unwrap();
+    let rows: u64 = text
+        .lines()
+        .last()
+        .unwrap()
+        .split(',')
+        .nth(1)
+        .unwrap()
+        .parse()
+        .unwrap();
     let merged = folder.atropos("merge results").with(3);
-    let message =
-        format!("missing  shard 0/2: interrupted after {rows} of 500000 seeds\nmissing  shard 1/2\n");
-    assert!(rows > 0 && merged.out.contains(&message), "{message}{}", merged.out);
+    let message = format!(
+        "missing  shard 0/2: interrupted after {rows} of 500000 seeds\nmissing  shard 1/2\n"
+    );
+    assert!(
+        rows > 0 && merged.out.contains(&message),
+        "{message}{}",
+        merged.out
+    );
 
-    folder.atropos("sweep cut.toml --seeds 0..120 --shard 0/2 --out whole").with(0);
+    folder
+        .atropos("sweep cut.toml --seeds 0..120 --shard 0/2 --out whole")
+        .with(0);
     let whole = folder.read("whole/cut/shards/0-of-2.shard");
     // The sweep may finish before the signal arrives. The shard is then complete as well.
-    let signal = interrupted("sweep cut.toml --seeds 0..120 --shard 0/2 --json --threads 1 --out whole");
+    let signal =
+        interrupted("sweep cut.toml --seeds 0..120 --shard 0/2 --json --threads 1 --out whole");
     assert!(matches!(signal, None | Some(15)), "{signal:?}");
     assert_eq!(folder.read("whole/cut/shards/0-of-2.shard"), whole);
 }

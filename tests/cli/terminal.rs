@@ -1,4 +1,5 @@
-//! Terminal output: colors, verbosity, timeline and summary; and the behaviour on signals and full disks.
+//! Terminal output: colors, verbosity, timeline and summary; and the behaviour on signals and full
+//! disks.
 
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
@@ -8,31 +9,61 @@ use crate::folder::Folder;
 const CUT: &str = "protocol = \"raft\"\nnodes = 3\nduration = \"2s\"\n\
     [[faults]]\nkind = \"partition\"\nisolate = \"leader\"\nat = \"600ms\"\nfor = \"400ms\"\n";
 /// Simulates 20 days, so the run is still active when it is interrupted.
-const ENDLESS: &str = "protocol = \"raft\"\nnodes = 3\nduration = \"20d\"\n[limits]\nevents = 100000000000\n";
+const ENDLESS: &str =
+    "protocol = \"raft\"\nnodes = 3\nduration = \"20d\"\n[limits]\nevents = 100000000000\n";
 
 #[test]
 fn color_follows_the_flag_and_the_environment() {
     let folder = Folder::new("colour");
     folder.write("cut.toml", CUT);
     let plain = folder.atropos("run cut.toml").with(0);
-    assert!(!plain.out.contains('\x1b') && plain.out.contains("\nverdict  valid\n"), "{}", plain.out);
+    assert!(
+        !plain.out.contains('\x1b') && plain.out.contains("\nverdict  valid\n"),
+        "{}",
+        plain.out
+    );
     let coloured = folder.atropos("run cut.toml --color always").with(0);
     let verdict = "\x1b[2mverdict  \x1b[0m\x1b[32mvalid\x1b[0m\n";
     assert!(coloured.out.contains(verdict), "{:?}", coloured.out);
     let stripped = anstream::adapter::strip_str(&coloured.out).to_string();
-    let untimed =
-        |text: &str| text.lines().filter(|line| !line.starts_with("run ")).collect::<Vec<_>>().join("\n");
+    let untimed = |text: &str| {
+        text.lines()
+            .filter(|line| !line.starts_with("run "))
+            .collect::<Vec<_>>()
+            .join("\n")
+    };
     assert_eq!(untimed(&stripped), untimed(&plain.out));
     let json = folder.atropos("--color=always run cut.toml --json").with(0);
-    assert!(!json.out.contains('\x1b') && json.err.contains(verdict), "{json:?}");
-    assert!(folder.atropos("run --help --color always").with(0).out.contains('\x1b'));
-    for (name, value, colour) in
-        [("CLICOLOR_FORCE", "1", true), ("NO_COLOR", "1", false), ("TERM", "dumb", false)]
-    {
-        let forced = folder.command("run cut.toml").env(name, value).output().unwrap();
+    assert!(
+        !json.out.contains('\x1b') && json.err.contains(verdict),
+        "{json:?}"
+    );
+    assert!(
+        folder
+            .atropos("run --help --color always")
+            .with(0)
+            .out
+            .contains('\x1b')
+    );
+    for (name, value, colour) in [
+        ("CLICOLOR_FORCE", "1", true),
+        ("NO_COLOR", "1", false),
+        ("TERM", "dumb", false),
+    ] {
+        let forced = folder
+            .command("run cut.toml")
+            .env(name, value)
+            .output()
+            .unwrap();
         assert_eq!(forced.stdout.contains(&0x1b), colour, "{name}");
     }
-    assert!(folder.atropos("run cut.toml --color blue").with(2).err.contains("always, never"));
+    assert!(
+        folder
+            .atropos("run cut.toml --color blue")
+            .with(2)
+            .err
+            .contains("always, never")
+    );
 }
 
 #[test]
@@ -40,37 +71,87 @@ fn run_prints_timeline_summary_and_verdict() {
     let folder = Folder::new("glance");
     folder.write("cut.toml", CUT);
     let run = folder.atropos("run cut.toml").with(0);
-    let rows: Vec<&str> = run.out.lines().skip_while(|line| !line.starts_with("timeline")).collect();
-    assert!(rows[0].starts_with("timeline      1 column = 50ms, █ = "), "{}", rows[0]);
-    assert!(run.out.contains(" successful operations a simulated second\n"), "{}", run.out);
+    let rows: Vec<&str> = run
+        .out
+        .lines()
+        .skip_while(|line| !line.starts_with("timeline"))
+        .collect();
+    assert!(
+        rows[0].starts_with("timeline      1 column = 50ms, █ = "),
+        "{}",
+        rows[0]
+    );
+    assert!(
+        run.out
+            .contains(" successful operations a simulated second\n"),
+        "{}",
+        run.out
+    );
     // There is no throughput while the leader is isolated and before the next election.
-    assert!(rows[1].starts_with("  throughput  ") && rows[1].chars().count() == 14 + 40, "{}", rows[1]);
-    assert_eq!(rows[2], format!("  partition   {}{}", " ".repeat(12), "━".repeat(8)));
-    assert_eq!(rows[4..7], ["", "To see the run in timeline.html, add --timeline.", ""]);
-    assert!(rows[7].starts_with("No violation in ") && rows[7].contains(", 1 partition, "), "{}", rows[7]);
+    assert!(
+        rows[1].starts_with("  throughput  ") && rows[1].chars().count() == 14 + 40,
+        "{}",
+        rows[1]
+    );
+    assert_eq!(
+        rows[2],
+        format!("  partition   {}{}", " ".repeat(12), "━".repeat(8))
+    );
+    assert_eq!(
+        rows[4..7],
+        ["", "To see the run in timeline.html, add --timeline.", ""]
+    );
+    assert!(
+        rows[7].starts_with("No violation in ") && rows[7].contains(", 1 partition, "),
+        "{}",
+        rows[7]
+    );
     assert_eq!(rows[8..10], ["", "verdict  valid"]);
     let sweep = folder.atropos("run cut.toml --seeds 0..3").with(0);
-    assert!(sweep.out.contains("\n\nNo violation in 3 seeds.\n\nverdict  valid\n"), "{}", sweep.out);
+    assert!(
+        sweep
+            .out
+            .contains("\n\nNo violation in 3 seeds.\n\nverdict  valid\n"),
+        "{}",
+        sweep.out
+    );
 }
 
 #[test]
 fn quiet_and_verbose_change_the_text_but_not_the_json() {
     let folder = Folder::new("verbosity");
     folder.write("cut.toml", CUT);
-    folder.write("unmet.toml", format!("{CUT}[expect]\nverdict = \"invalid\"\n"));
+    folder.write(
+        "unmet.toml",
+        format!("{CUT}[expect]\nverdict = \"invalid\"\n"),
+    );
     folder.write(
         "stale.jsonl",
         "{\"process\":1,\"type\":\"invoke\",\"f\":\"read\"}\n\
         {\"process\":1,\"type\":\"ok\",\"f\":\"read\",\"value\":1}\n",
     );
-    assert_eq!(folder.atropos("run cut.toml --quiet").with(0).out, "verdict  valid\n");
-    assert_eq!(folder.atropos("-q run cut.toml --seeds 0..3").with(0).out, "verdict  valid\n");
-    assert_eq!(folder.atropos("replay cut.toml -q").with(0).out, "verdict  valid\n");
+    assert_eq!(
+        folder.atropos("run cut.toml --quiet").with(0).out,
+        "verdict  valid\n"
+    );
+    assert_eq!(
+        folder.atropos("-q run cut.toml --seeds 0..3").with(0).out,
+        "verdict  valid\n"
+    );
+    assert_eq!(
+        folder.atropos("replay cut.toml -q").with(0).out,
+        "verdict  valid\n"
+    );
     let unmet = "valid, but invalid was expected\nreplay   atropos replay unmet.toml --seed 0x0\n";
-    assert_eq!(folder.atropos("run unmet.toml -q").with(1).out, format!("verdict  {unmet}"));
+    assert_eq!(
+        folder.atropos("run unmet.toml -q").with(1).out,
+        format!("verdict  {unmet}")
+    );
     let sweep = folder.atropos("run unmet.toml -q --seeds 0..2").with(1).out;
     assert_eq!(sweep.lines().count(), 3, "{sweep}");
-    let last = "\n2 seeds failed in this way, first 0x0\nverdict  valid, but invalid was expected in every run: 2 of 2 are not\n";
+    let last = "\n\
+         2 seeds failed in this way, first 0x0\n\
+         verdict  valid, but invalid was expected in every run: 2 of 2 are not\n";
     assert!(sweep.ends_with(last), "{sweep}");
     let stale = folder.atropos("check stale.jsonl -q").with(1).out;
     assert_eq!(
@@ -90,16 +171,26 @@ fn quiet_and_verbose_change_the_text_but_not_the_json() {
     }
     let sweep = folder.atropos("run cut.toml -v --seeds 0..3").with(0).out;
     assert_eq!(
-        sweep.lines().filter(|line| line.starts_with("seed 0x") && line.contains("  valid  ")).count(),
+        sweep
+            .lines()
+            .filter(|line| line.starts_with("seed 0x") && line.contains("  valid  "))
+            .count(),
         3
     );
     assert!(sweep.contains("bytes sent"), "{sweep}");
     let json = |arguments: &str| {
         let run = folder.atropos(arguments).with(0);
         let line: serde_json::Value = serde_json::from_str(&run.out).unwrap();
-        (line["digest"].clone(), line["faults"].clone(), run.out.lines().count())
+        (
+            line["digest"].clone(),
+            line["faults"].clone(),
+            run.out.lines().count(),
+        )
     };
-    assert_eq!(json("run cut.toml --json -q"), json("run cut.toml --json -v"));
+    assert_eq!(
+        json("run cut.toml --json -q"),
+        json("run cut.toml --json -v")
+    );
     folder.atropos("run cut.toml -q -v").with(2);
 }
 
@@ -110,14 +201,31 @@ fn failed_write_to_stdout_is_an_error() {
     let Ok(full) = File::options().write(true).open("/dev/full") else {
         return;
     };
-    for arguments in ["run cut.toml", "run cut.toml --json", "run cut.toml --seeds 0..2", "replay cut.toml"] {
+    for arguments in [
+        "run cut.toml",
+        "run cut.toml --json",
+        "run cut.toml --seeds 0..2",
+        "replay cut.toml",
+    ] {
         let mut command = folder.command(arguments);
-        let ended = command.stdout(full.try_clone().unwrap()).stderr(Stdio::piped()).output().unwrap();
+        let ended = command
+            .stdout(full.try_clone().unwrap())
+            .stderr(Stdio::piped())
+            .output()
+            .unwrap();
         let err = String::from_utf8(ended.stderr).unwrap();
         assert_eq!(ended.status.code(), Some(2), "{arguments}: {err}");
-        assert!(err.contains("error: cannot write to stdout: "), "{arguments}: {err}");
+        assert!(
+            err.contains("error: cannot write to stdout: "),
+            "{arguments}: {err}"
+        );
     }
-    assert!(folder.files("results").iter().all(|name| !name.ends_with("partial")));
+    assert!(
+        folder
+            .files("results")
+            .iter()
+            .all(|name| !name.ends_with("partial"))
+    );
 }
 
 /// `--help` and `--version` report write errors like other commands.
@@ -129,10 +237,17 @@ fn failed_write_of_help_is_an_error() {
     };
     for arguments in ["--help", "--version", "run --help"] {
         let mut command = folder.command(arguments);
-        let ended = command.stdout(full.try_clone().unwrap()).stderr(Stdio::piped()).output().unwrap();
+        let ended = command
+            .stdout(full.try_clone().unwrap())
+            .stderr(Stdio::piped())
+            .output()
+            .unwrap();
         let err = String::from_utf8(ended.stderr).unwrap();
         assert_eq!(ended.status.code(), Some(2), "{arguments}: {err}");
-        assert!(err.contains("error: cannot write to stdout: "), "{arguments}: {err}");
+        assert!(
+            err.contains("error: cannot write to stdout: "),
+            "{arguments}: {err}"
+        );
     }
 }
 
@@ -144,14 +259,24 @@ fn description_is_one_line_without_control_characters() {
         "scenarios/raft/odd.toml",
         format!("description = \"\\u001b[31mred\\u0007\\nand more\"\n{CUT}"),
     );
-    for arguments in ["run raft/odd --color always", "list scenarios --color always"] {
+    for arguments in [
+        "run raft/odd --color always",
+        "list scenarios --color always",
+    ] {
         let shown = folder.atropos(arguments).with(0).out;
-        assert!(shown.contains("\\u{1b}[31mred\\u{7} and more\n"), "{shown:?}");
-        assert!(!shown.contains("\x1b[31m") && !shown.contains('\x07'), "{shown:?}");
+        assert!(
+            shown.contains("\\u{1b}[31mred\\u{7} and more\n"),
+            "{shown:?}"
+        );
+        assert!(
+            !shown.contains("\x1b[31m") && !shown.contains('\x07'),
+            "{shown:?}"
+        );
     }
 }
 
-/// U+009B starts a control sequence, like ESC [. U+202E reverses the direction of the following text.
+/// U+009B starts a control sequence, like ESC [. U+202E reverses the direction of the following
+/// text.
 #[test]
 fn control_sequences_in_files_are_not_printed() {
     let folder = Folder::new("deceptive");
@@ -161,7 +286,10 @@ fn control_sequences_in_files_are_not_printed() {
     let event = |kind: &str, value: &str| {
         format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{value}}}\n")
     };
-    folder.write("h.jsonl", event("invoke", "null") + &event("ok", &format!("\"{odd}\"")));
+    folder.write(
+        "h.jsonl",
+        event("invoke", "null") + &event("ok", &format!("\"{odd}\"")),
+    );
     for (arguments, code) in [
         ("run odd.toml", 0),
         ("validate bad.toml", 2),
@@ -171,12 +299,17 @@ fn control_sequences_in_files_are_not_printed() {
     ] {
         let ended = folder.atropos(arguments).with(code);
         let shown = ended.out + &ended.err;
-        assert!(!shown.contains(['\u{9b}', '\u{202e}']), "{arguments}: {shown:?}");
+        assert!(
+            !shown.contains(['\u{9b}', '\u{202e}']),
+            "{arguments}: {shown:?}"
+        );
     }
     // Programs that read the escape sequences get the same characters.
-    for (arguments, code) in
-        [("check h.jsonl --json", 1), ("export h.jsonl --to jsonl", 0), ("export h.jsonl --to edn", 0)]
-    {
+    for (arguments, code) in [
+        ("check h.jsonl --json", 1),
+        ("export h.jsonl --to jsonl", 0),
+        ("export h.jsonl --to edn", 0),
+    ] {
         let printed = folder.atropos(arguments).with(code).out;
         assert!(
             printed.contains("\\u009b31m\\u202e") && !printed.contains(['\u{9b}', '\u{202e}']),
@@ -184,7 +317,10 @@ fn control_sequences_in_files_are_not_printed() {
         );
         if arguments.contains("export") {
             folder.write("again", &printed);
-            let again = folder.atropos(&arguments.replace("h.jsonl", "again")).with(0).out;
+            let again = folder
+                .atropos(&arguments.replace("h.jsonl", "again"))
+                .with(0)
+                .out;
             assert_eq!(again, printed, "{arguments}");
         }
     }
@@ -194,17 +330,33 @@ fn control_sequences_in_files_are_not_printed() {
 #[test]
 fn sweep_reports_the_first_unexpected_verdict() {
     let folder = Folder::new("wording");
-    let bug = "protocol = \"raft\"\nnodes = 3\nduration = \"9s\"\nbugs = [\"raft/vote-not-persisted\"]\n\
-        [network]\nloss = 0.2\nlatency = { uniform = [\"1ms\", \"80ms\"] }\n\
-        [[faults]]\nkind = \"crash\"\ntarget = \"random\"\nevery = \"130ms\"\nfor = \"20ms\"\n\
-        [expect]\nverdict = \"invalid\"\n";
+    let bug = "protocol = \"raft\"\n\
+         nodes = 3\n\
+         duration = \"9s\"\n\
+         bugs = [\"raft/vote-not-persisted\"]\n\
+         [network]\n\
+         loss = 0.2\n\
+         latency = { uniform = [\"1ms\", \"80ms\"] }\n\
+         [[faults]]\n\
+         kind = \"crash\"\n\
+         target = \"random\"\n\
+         every = \"130ms\"\n\
+         for = \"20ms\"\n\
+         [expect]\n\
+         verdict = \"invalid\"\n";
     folder.write("bug.toml", bug);
     let sweep = folder.atropos("run bug.toml --seeds 0..60 -v").with(1).out;
-    let valid = sweep.matches("valid, not as expected  atropos replay").count();
+    let valid = sweep
+        .matches("valid, not as expected  atropos replay")
+        .count();
     assert!(valid > 0 && valid < 60, "{sweep}");
-    let verdict = format!("verdict  invalid, but invalid was expected in every run: {valid} of 60 are not\n");
+    let verdict =
+        format!("verdict  invalid, but invalid was expected in every run: {valid} of 60 are not\n");
     assert!(sweep.contains(&verdict), "{sweep}");
-    let first = sweep.lines().find(|line| line.contains("valid, not as expected")).unwrap();
+    let first = sweep
+        .lines()
+        .find(|line| line.contains("valid, not as expected"))
+        .unwrap();
     let seed = first.split_whitespace().nth(1).unwrap();
     assert!(
         sweep.contains(&format!(
@@ -217,18 +369,41 @@ fn sweep_reports_the_first_unexpected_verdict() {
 #[test]
 fn failed_sweep_reports_its_progress() {
     let folder = Folder::new("lost");
-    folder.write("unmet.toml", format!("{CUT}[expect]\nverdict = \"invalid\"\n"));
+    folder.write(
+        "unmet.toml",
+        format!("{CUT}[expect]\nverdict = \"invalid\"\n"),
+    );
     fs::create_dir_all(folder.0.join("results/unmet")).unwrap();
     // A file blocks the result folder of seed 1.
     folder.write("results/unmet/0x1", "");
     let ended = folder.atropos("run unmet.toml --seeds 0..3").with(2);
-    assert!(ended.err.contains("cannot write `results/unmet/0x1`"), "{}", ended.err);
-    assert!(ended.err.contains("of 3 seeds were finished"), "{}", ended.err);
+    assert!(
+        ended.err.contains("cannot write `results/unmet/0x1`"),
+        "{}",
+        ended.err
+    );
+    assert!(
+        ended.err.contains("of 3 seeds were finished"),
+        "{}",
+        ended.err
+    );
     let verdict = "verdict  valid, but invalid was expected in every run: ";
-    assert!(ended.out.contains(verdict) && ended.out.contains("; given up after "), "{}", ended.out);
+    assert!(
+        ended.out.contains(verdict) && ended.out.contains("; given up after "),
+        "{}",
+        ended.out
+    );
     // The files are those of seed 0, the file that blocks seed 1, and the table.
-    assert_eq!(folder.files("results/unmet").len(), 7, "{:?}", folder.files("results/unmet"));
-    assert_eq!(folder.read("results/unmet/sweep.csv").lines().count(), 1 + 2);
+    assert_eq!(
+        folder.files("results/unmet").len(),
+        7,
+        "{:?}",
+        folder.files("results/unmet")
+    );
+    assert_eq!(
+        folder.read("results/unmet/sweep.csv").lines().count(),
+        1 + 2
+    );
 }
 
 #[cfg(unix)]
@@ -238,7 +413,11 @@ fn interrupted_sweep_saves_complete_rows() {
     let folder = Folder::new("interrupt");
     folder.write("cut.toml", CUT);
     let mut sweep = folder.command("run cut.toml --seeds 0..1000000 --json");
-    let mut sweep = sweep.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut sweep = sweep
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
     let mut out = BufReader::new(sweep.stdout.take().unwrap());
     let mut first = String::new();
     out.read_line(&mut first).unwrap();
@@ -247,18 +426,31 @@ fn interrupted_sweep_saves_complete_rows() {
     interrupt(sweep.id(), &["-TERM", "-TERM", "-INT"]);
     let (mut rest, mut err) = (String::new(), String::new());
     out.read_to_string(&mut rest).unwrap();
-    sweep.stderr.take().unwrap().read_to_string(&mut err).unwrap();
+    sweep
+        .stderr
+        .take()
+        .unwrap()
+        .read_to_string(&mut err)
+        .unwrap();
     // If two signals are pending, either can arrive first.
     assert!(matches!(signal(sweep), Some(2 | 15)), "{err}");
     let rows = 1 + rest.lines().count();
-    assert!(err.contains(&format!("\ninterrupted after {rows} of 1000000 seeds\n")), "{err}");
-    assert_eq!(folder.files("results"), ["results/cut/sweep.csv", "results/cut/sweep.json"]);
+    assert!(
+        err.contains(&format!("\ninterrupted after {rows} of 1000000 seeds\n")),
+        "{err}"
+    );
+    assert_eq!(
+        folder.files("results"),
+        ["results/cut/sweep.csv", "results/cut/sweep.json"]
+    );
     let table = folder.read("results/cut/sweep.csv");
     assert_eq!(table.lines().count(), 1 + rows);
     let commas = |line: &str| line.matches(',').count();
     assert!(
         table.ends_with('\n')
-            && table.lines().all(|line| commas(line) == commas(&table[..table.find('\n').unwrap()]))
+            && table
+                .lines()
+                .all(|line| commas(line) == commas(&table[..table.find('\n').unwrap()]))
     );
 }
 
@@ -274,15 +466,27 @@ fn interrupted_run_ends_by_signal_and_saves_nothing() {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.map_or(0, |mask| u64::from_str_radix(mask.trim(), 16).unwrap());
     let signals = [("-TERM", 15), ("-INT", 2)];
-    for (name, number) in signals.into_iter().filter(|(_, number)| ignored >> (number - 1) & 1 == 0) {
+    for (name, number) in signals
+        .into_iter()
+        .filter(|(_, number)| ignored >> (number - 1) & 1 == 0)
+    {
         let mut replay = folder.command("replay endless.toml");
-        let mut replay = replay.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut replay = replay
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
         let mut out = BufReader::new(replay.stdout.take().unwrap());
         out.read_line(&mut String::new()).unwrap();
         interrupt(replay.id(), &[name]);
         std::io::copy(&mut out, &mut std::io::sink()).unwrap();
         let mut err = String::new();
-        replay.stderr.take().unwrap().read_to_string(&mut err).unwrap();
+        replay
+            .stderr
+            .take()
+            .unwrap()
+            .read_to_string(&mut err)
+            .unwrap();
         assert_eq!(signal(replay), Some(number), "{err}");
         assert_eq!(err, "interrupted: nothing was saved\n");
         assert!(!folder.0.join("results").exists());
@@ -298,6 +502,15 @@ fn signal(mut process: std::process::Child) -> Option<i32> {
 /// Sends `signals` to `process` without a pause.
 #[cfg(unix)]
 fn interrupt(process: u32, signals: &[&str]) {
-    let kills: Vec<String> = signals.iter().map(|signal| format!("kill {signal} {process}")).collect();
-    assert!(Command::new("sh").args(["-c", &kills.join(" && ")]).status().unwrap().success());
+    let kills: Vec<String> = signals
+        .iter()
+        .map(|signal| format!("kill {signal} {process}"))
+        .collect();
+    assert!(
+        Command::new("sh")
+            .args(["-c", &kills.join(" && ")])
+            .status()
+            .unwrap()
+            .success()
+    );
 }

@@ -1,5 +1,6 @@
-//! Clients against servers with random responses. Histories stay well formed, and a sequence number never identifies
-//! two operations. In an open loop, arrivals do not depend on responses, and latencies include queueing delay.
+//! Clients against servers with random responses. Histories stay well formed, and a sequence number
+//! never identifies two operations. In an open loop, arrivals do not depend on responses, and
+//! latencies include queueing delay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -7,8 +8,8 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use atropos::base::{
-    ClientId, DiskError, Draw, Latency, NodeId, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
-    Ticket,
+    ClientId, DiskError, Draw, Latency, NodeId, RandomStream, RandomStreamId, Seed, SimDuration,
+    SimTime, Ticket,
 };
 use atropos::engine::{Happening, Observer, World, WorldConfig};
 use atropos::history::{Event, Kind, Value};
@@ -20,8 +21,8 @@ use atropos::workload::{
 
 const MS: fn(u64) -> SimDuration = SimDuration::from_ms;
 
-/// A server that draws each response from `0..outcomes`. The first six outcomes are timeouts, redirects and failures;
-/// all others complete the operation.
+/// A server that draws each response from `0..outcomes`. The first six outcomes are timeouts,
+/// redirects and failures; all others complete the operation.
 #[derive(Clone, Debug)]
 struct RandomServer {
     outcomes: u64,
@@ -31,7 +32,11 @@ struct RandomServer {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 enum Request {
     Open,
-    Do { session: u32, sequence: u32, operation: Operation },
+    Do {
+        session: u32,
+        sequence: u32,
+        operation: Operation,
+    },
 }
 
 #[derive(Clone, Debug)]
@@ -66,9 +71,18 @@ impl Process for RandomServer {
     type Timer = ();
 
     fn start(outcomes: &u64, _: Boot<Infallible>, _: &mut Context<Self>) -> Self {
-        RandomServer { outcomes: *outcomes, opened: 0 }
+        RandomServer {
+            outcomes: *outcomes,
+            opened: 0,
+        }
     }
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: Request, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: Request,
+        ctx: &mut Context<Self>,
+    ) {
         let reply = match (ctx.random().below(self.outcomes), request) {
             (0, _) => return,
             (1, _) => Reply::Elsewhere(None),
@@ -79,8 +93,20 @@ impl Process for RandomServer {
                 Reply::Opened(1_000_000 * (ctx.id().0 + 1) + self.opened)
             }
             (4, _) => Reply::Lost,
-            (5, Request::Do { operation: Operation::Cas { .. }, .. }) => Reply::Done(Answer::CasFailed),
-            (_, Request::Do { operation: Operation::Read { .. }, .. }) => Reply::Done(Answer::Value(Some(7))),
+            (
+                5,
+                Request::Do {
+                    operation: Operation::Cas { .. },
+                    ..
+                },
+            ) => Reply::Done(Answer::CasFailed),
+            (
+                _,
+                Request::Do {
+                    operation: Operation::Read { .. },
+                    ..
+                },
+            ) => Reply::Done(Answer::Value(Some(7))),
             _ => Reply::Done(Answer::Written),
         };
         ctx.reply(client, id, Response(reply));
@@ -101,7 +127,11 @@ struct RandomService;
 
 impl Service<RandomServer> for RandomService {
     fn request(&self, session: u32, sequence: u32, operation: Operation) -> Request {
-        Request::Do { session, sequence, operation }
+        Request::Do {
+            session,
+            sequence,
+            operation,
+        }
     }
     fn open(&self, operation: Operation) -> Option<Request> {
         (!matches!(operation, Operation::Read { .. })).then_some(Request::Open)
@@ -127,7 +157,13 @@ impl Observer<RandomServer> for Recorder {
         self.events.push(event);
     }
     fn on_happening(&mut self, _: SimTime, happening: &Happening<RandomServer>) {
-        if let Happening::Request { client, to, id, request } = happening {
+        if let Happening::Request {
+            client,
+            to,
+            id,
+            request,
+        } = happening
+        {
             self.requests.push((*client, *to, *id, (*request).clone()));
         }
     }
@@ -136,10 +172,16 @@ impl Observer<RandomServer> for Recorder {
 impl Recorder {
     /// Client, time, function, key and value of each invocation.
     fn invocations(&self, clients: u32) -> Vec<String> {
-        let invoked = self.events.iter().filter(|event| event.kind == Kind::Invoke);
+        let invoked = self
+            .events
+            .iter()
+            .filter(|event| event.kind == Kind::Invoke);
         let describe = |event: &Event| {
             let client = event.process % u64::from(clients);
-            format!("{client} {:?} {} {:?} {:?}", event.time, event.f, event.key, event.value)
+            format!(
+                "{client} {:?} {} {:?} {:?}",
+                event.time, event.f, event.key, event.value
+            )
         };
         invoked.map(describe).collect()
     }
@@ -169,7 +211,11 @@ fn config(clients: u32, open: Option<OpenLoop>) -> WorkloadConfig {
         think: Latency::Constant(MS(3)),
         keys: 5,
         skew: 0.0,
-        mix: Mix { reads: 2, writes: 2, cas: 2 },
+        mix: Mix {
+            reads: 2,
+            writes: 2,
+            cas: 2,
+        },
         readers: 0,
         until: None,
         reads_back: false,
@@ -181,7 +227,11 @@ fn config(clients: u32, open: Option<OpenLoop>) -> WorkloadConfig {
 }
 
 fn at_rate(rate: f64, pattern: ArrivalPattern, in_flight: Option<u32>) -> Option<OpenLoop> {
-    Some(OpenLoop { rate: Rate::per_second(rate), pattern, in_flight })
+    Some(OpenLoop {
+        rate: Rate::per_second(rate),
+        pattern,
+        in_flight,
+    })
 }
 
 fn run(
@@ -192,9 +242,19 @@ fn run(
     end: SimTime,
 ) -> Recorder {
     let mut recorder = Recorder::default();
-    let world = WorldConfig { service_time, ..WorldConfig::new(Seed(seed), 3) };
-    let mut world = World::new(world, outcomes, ServiceClient::all(RandomService, clients, 3));
-    assert!(world.run_until(end, 10_000_000, &mut recorder), "the event limit was reached");
+    let world = WorldConfig {
+        service_time,
+        ..WorldConfig::new(Seed(seed), 3)
+    };
+    let mut world = World::new(
+        world,
+        outcomes,
+        ServiceClient::all(RandomService, clients, 3),
+    );
+    assert!(
+        world.run_until(end, 10_000_000, &mut recorder),
+        "the event limit was reached"
+    );
     recorder
 }
 
@@ -210,7 +270,11 @@ fn random_clients(seed: u64) -> WorkloadConfig {
         until: Some(MS(300)),
         reads_back: draws.below(3) > 0,
         reads_back_after: MS([0, 50][draws.below(2) as usize]),
-        ask: if draws.below(2) == 0 { Ask::ByTurn } else { Ask::Nearest(nearest) },
+        ask: if draws.below(2) == 0 {
+            Ask::ByTurn
+        } else {
+            Ask::Nearest(nearest)
+        },
         ..config(1 + draws.below(4) as u32, open)
     }
 }
@@ -237,18 +301,27 @@ fn histories_are_well_formed_for_random_responses() {
                 continue;
             }
             let invoked = open.remove(&event.process).unwrap();
-            assert_eq!((&invoked.f, &invoked.key), (&event.f, &event.key), "seed {seed}");
+            assert_eq!(
+                (&invoked.f, &invoked.key),
+                (&event.f, &event.key),
+                "seed {seed}"
+            );
             match event.kind {
                 Kind::Info => drop(retired.insert(event.process)),
                 _ if invoked.time.unwrap() >= SimTime::ZERO + MS(300) => {
-                    assert!(invoked.time.unwrap() >= SimTime::ZERO + MS(300) + clients.reads_back_after);
+                    assert!(
+                        invoked.time.unwrap() >= SimTime::ZERO + MS(300) + clients.reads_back_after
+                    );
                     read_back.push(event.key.clone().unwrap());
                 }
                 _ => {}
             }
             assert!(at >= invoked.time.unwrap());
         }
-        assert!(open.is_empty(), "seed {seed}: operations never complete: {open:?}");
+        assert!(
+            open.is_empty(),
+            "seed {seed}: operations never complete: {open:?}"
+        );
         let expected = if clients.reads_back { 0..5 } else { 0..0 };
         read_back.sort();
         assert_eq!(
@@ -277,7 +350,12 @@ fn sequence_numbers_are_unique_and_sessions_bounded() {
             let latest = latest.entry((client, lane)).or_insert(0);
             assert!(number >= *latest, "seed {seed}: {number} after {latest}");
             *latest = number;
-            if let Request::Do { session, sequence, operation } = request {
+            if let Request::Do {
+                session,
+                sequence,
+                operation,
+            } = request
+            {
                 // Also holds without an open session: clients then use distinct session numbers.
                 let operation_id = (*session, *sequence);
                 let known = commands.entry(operation_id).or_insert((client, operation));
@@ -293,20 +371,44 @@ fn open_loop_arrivals_are_independent_of_responses() {
         for pattern in [ArrivalPattern::Poisson, ArrivalPattern::Constant] {
             let invocations = |outcomes, in_flight, service_time| {
                 let clients = config(3, at_rate(2_000.0, pattern, in_flight));
-                run(seed, &clients, outcomes, service_time, SimTime::ZERO + MS(500)).invocations(3)
+                run(
+                    seed,
+                    &clients,
+                    outcomes,
+                    service_time,
+                    SimTime::ZERO + MS(500),
+                )
+                .invocations(3)
             };
             let expected = invocations(1_000_000, None, SimDuration::ZERO);
             assert!(expected.len() > 800, "{}", expected.len());
-            assert_eq!(invocations(7, None, SimDuration::ZERO), expected, "seed {seed}: random responses");
-            assert_eq!(invocations(1_000_000, Some(2), MS(5)), expected, "seed {seed}: slow nodes");
-            assert_eq!(invocations(1, None, SimDuration::ZERO), expected, "seed {seed}: no responses");
+            assert_eq!(
+                invocations(7, None, SimDuration::ZERO),
+                expected,
+                "seed {seed}: random responses"
+            );
+            assert_eq!(
+                invocations(1_000_000, Some(2), MS(5)),
+                expected,
+                "seed {seed}: slow nodes"
+            );
+            assert_eq!(
+                invocations(1, None, SimDuration::ZERO),
+                expected,
+                "seed {seed}: no responses"
+            );
         }
     }
 }
 
-/// Latencies in nanoseconds of one reading client. The service time is 2 ms, the one-way network latency 1 ms.
+/// Latencies in nanoseconds of one reading client. The service time is 2 ms, the one-way network
+/// latency 1 ms.
 fn latencies_of_one_client(open: Option<OpenLoop>, seconds: u64) -> Vec<u64> {
-    let mix = Mix { reads: 1, writes: 0, cas: 0 };
+    let mix = Mix {
+        reads: 1,
+        writes: 0,
+        cas: 0,
+    };
     let clients = WorkloadConfig {
         mix,
         timeout: SimDuration::from_secs(3_600),
@@ -317,24 +419,31 @@ fn latencies_of_one_client(open: Option<OpenLoop>, seconds: u64) -> Vec<u64> {
     run(4, &clients, 1_000_000_000, MS(2), SimTime::MAX).latencies()
 }
 
-/// An operation takes 4 ms, and one arrives every 2.5 ms, so each waits exactly 1.5 ms longer than the previous one. A
-/// closed loop sends fewer requests instead and hides the queueing delay (coordinated omission).
+/// An operation takes 4 ms, and one arrives every 2.5 ms, so each waits exactly 1.5 ms longer than
+/// the previous one. A closed loop sends fewer requests instead and hides the queueing delay
+/// (coordinated omission).
 #[test]
 fn open_loop_latency_includes_queueing_delay() {
     let open = latencies_of_one_client(at_rate(400.0, ArrivalPattern::Constant, Some(1)), 5);
-    let expected: Vec<u64> = (0..open.len() as u64).map(|k| 4_000_000 + k * 1_500_000).collect();
+    let expected: Vec<u64> = (0..open.len() as u64)
+        .map(|k| 4_000_000 + k * 1_500_000)
+        .collect();
     assert_eq!(open, expected);
     assert_eq!(open.len(), 1_999, "one arrival every 2.5 ms before 5 s");
     let closed = latencies_of_one_client(None, 5);
     assert!(closed.len() > 600 && closed.iter().all(|ns| *ns == 4_000_000));
 }
 
-/// Poisson arrivals at a utilization `rho` of 0.8 form an M/D/1 queue. The mean wait is `rho / (2 (1 - rho))` times the
-/// 4 ms of an operation, so the mean latency is 12 ms.
+/// Poisson arrivals at a utilization `rho` of 0.8 form an M/D/1 queue. The mean wait is
+/// `rho / (2 (1 - rho))` times the 4 ms of an operation, so the mean latency is 12 ms.
 #[test]
 fn poisson_arrivals_match_md1_queueing_delay() {
     let open = latencies_of_one_client(at_rate(200.0, ArrivalPattern::Poisson, Some(1)), 4_000);
-    assert!((open.len() as f64 - 800_000.0).abs() < 3.0 * 800_000f64.sqrt(), "{}", open.len());
+    assert!(
+        (open.len() as f64 - 800_000.0).abs() < 3.0 * 800_000f64.sqrt(),
+        "{}",
+        open.len()
+    );
     let mean_ms = open.iter().sum::<u64>() as f64 / open.len() as f64 / 1e6;
     assert!((mean_ms - 12.0).abs() < 0.3, "{mean_ms}");
 }
@@ -349,5 +458,10 @@ fn open_loop_allows_75000_operations_in_flight() {
     };
     let recorder = run(1, &clients, 1, SimDuration::ZERO, SimTime::ZERO + MS(1_500));
     assert_eq!(recorder.events.len(), 75_000);
-    assert!(recorder.events.iter().all(|event| event.kind == Kind::Invoke));
+    assert!(
+        recorder
+            .events
+            .iter()
+            .all(|event| event.kind == Kind::Invoke)
+    );
 }

@@ -12,8 +12,10 @@ use atropos::workload::{Ask, Mix, ServiceClient, WorkloadConfig};
 type RaftWorld = World<Raft, ServiceClient<KvService>>;
 
 fn world(seed: u64) -> RaftWorld {
-    let uniform =
-        |min, max| Latency::Uniform { min: SimDuration::from_us(min), max: SimDuration::from_us(max) };
+    let uniform = |min, max| Latency::Uniform {
+        min: SimDuration::from_us(min),
+        max: SimDuration::from_us(max),
+    };
     let links = LinkConfig {
         latency: uniform(500, 5_000),
         loss: Probability::new(0.05).unwrap(),
@@ -25,7 +27,11 @@ fn world(seed: u64) -> RaftWorld {
         think: uniform(1_000, 20_000),
         keys: 2,
         skew: 0.5,
-        mix: Mix { reads: 1, writes: 1, cas: 1 },
+        mix: Mix {
+            reads: 1,
+            writes: 1,
+            cas: 1,
+        },
         readers: 0,
         until: None,
         reads_back: false,
@@ -36,11 +42,21 @@ fn world(seed: u64) -> RaftWorld {
         ask: Ask::ByTurn,
     };
     let config = WorldConfig {
-        network: NetworkConfig { links, ..NetworkConfig::default() },
-        disk: DiskConfig { sync: uniform(100, 2_000), ..DiskConfig::default() },
+        network: NetworkConfig {
+            links,
+            ..NetworkConfig::default()
+        },
+        disk: DiskConfig {
+            sync: uniform(100, 2_000),
+            ..DiskConfig::default()
+        },
         ..WorldConfig::new(Seed(seed), 3)
     };
-    World::new(config, RaftConfig::with_node_count(3), ServiceClient::all(KvService::default(), &clients, 3))
+    World::new(
+        config,
+        RaftConfig::with_node_count(3),
+        ServiceClient::all(KvService::default(), &clients, 3),
+    )
 }
 
 fn at(ms: u64) -> SimTime {
@@ -60,7 +76,11 @@ fn cloned_world_reaches_the_same_digest() {
     assert_eq!(copy.digest().value(), middle);
     let end = run(&mut original, 3_000);
     assert_eq!(run(&mut copy, 3_000), end);
-    assert_eq!(run(&mut world(7), 3_000), end, "a world that was never cloned has the same digest");
+    assert_eq!(
+        run(&mut world(7), 3_000),
+        end,
+        "a world that was never cloned has the same digest"
+    );
     assert_ne!(middle, end);
 }
 
@@ -72,14 +92,24 @@ fn one_changed_decision_changes_the_digest() {
     let scripted = |nth| {
         let mut copy = original.clone();
         copy.override_random_draw(
-            RandomDrawId::Stream { name: RandomStreamId::Workload(ClientId(0)), nth },
+            RandomDrawId::Stream {
+                name: RandomStreamId::Workload(ClientId(0)),
+                nth,
+            },
             0,
         );
         run(&mut copy, 2_000)
     };
-    assert_eq!(scripted(0), end, "a script does not change decisions made before the clone");
+    assert_eq!(
+        scripted(0),
+        end,
+        "a script does not change decisions made before the clone"
+    );
     let changing = (0..2_000).find(|nth| scripted(*nth) != end);
-    assert!(changing.is_some(), "no random decision of the next 500 ms changes the digest");
+    assert!(
+        changing.is_some(),
+        "no random decision of the next 500 ms changes the digest"
+    );
 }
 
 #[test]
@@ -90,8 +120,8 @@ fn a_hundred_seeds_have_different_digests() {
     assert_eq!(digests.len(), 100);
 }
 
-/// A change of these digests is a breaking change: see `DIGEST_SCHEME` and the changelog. The digests are
-/// equal in debug and release builds, on every platform.
+/// A change of these digests is a breaking change: see `DIGEST_SCHEME` and the changelog. The
+/// digests are equal in debug and release builds, on every platform.
 #[test]
 fn golden_digests() {
     let digests = [1, 2, 3].map(|seed| format!("{:016x}", run(&mut world(seed), 1_000)));

@@ -15,11 +15,20 @@ mod register;
 /// Runs six seeds, and returns the number of invalid runs.
 fn count_violations(protocol: Protocol, text: &str, bugs: &str) -> usize {
     let registry = Registry::builtin().with(protocol);
-    let source = Source { path: "new.toml", name: "new".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "new.toml",
+        name: "new".to_owned(),
+        text: text.as_bytes(),
+    };
     let (specs, set) = (registry.specs(), [format!("bugs=[{bugs}]")]);
-    let scenario = Reader::new(&specs).set(&set).read(source).unwrap_or_else(|problems| panic!("{problems}"));
+    let scenario = Reader::new(&specs)
+        .set(&set)
+        .read(source)
+        .unwrap_or_else(|problems| panic!("{problems}"));
     let mut violations = 0;
-    registry.sweep(&scenario, 0..6, |outcome| violations += usize::from(outcome.verdict == Verdict::Invalid));
+    registry.sweep(&scenario, 0..6, |outcome| {
+        violations += usize::from(outcome.verdict == Verdict::Invalid)
+    });
     violations
 }
 
@@ -28,9 +37,14 @@ fn new_scenarios_find_the_planted_bugs_of_examples() {
     for protocol in [register::REGISTER, jobs::JOBS] {
         let spec = protocol.spec;
         let starter = Reference::new(vec![spec]).format_starter_scenario(&spec);
-        let description =
-            format!("description = \"Clients use {} during a crash and a partition.\"", spec.name);
-        assert!(starter.contains(&description), "jobs are neither read nor written: {starter}");
+        let description = format!(
+            "description = \"Clients use {} during a crash and a partition.\"",
+            spec.name
+        );
+        assert!(
+            starter.contains(&description),
+            "jobs are neither read nor written: {starter}"
+        );
         assert_eq!(count_violations(protocol, &starter, ""), 0, "{}", spec.name);
         // The scenario suggests the first bug.
         let violations = count_violations(protocol, &starter, &format!("'{}'", spec.bugs[0].name));
@@ -40,5 +54,12 @@ fn new_scenarios_find_the_planted_bugs_of_examples() {
 
 #[test]
 fn register_survives_random_faults() {
-    assert_eq!(count_violations(register::REGISTER, "protocol = 'register'\npreset = 'hell'\n", ""), 0);
+    assert_eq!(
+        count_violations(
+            register::REGISTER,
+            "protocol = 'register'\npreset = 'hell'\n",
+            ""
+        ),
+        0
+    );
 }

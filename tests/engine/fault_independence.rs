@@ -1,22 +1,27 @@
-//! A fault changes the random numbers of its targets only. Two pairs of nodes exchange messages under random faults. A
-//! further fault on the first pair must not change any event of the second pair.
+//! A fault changes the random numbers of its targets only. Two pairs of nodes exchange messages
+//! under random faults. A further fault on the first pair must not change any event of the second
+//! pair.
 
 use std::convert::Infallible;
 
 use atropos::base::keys::Target;
 use atropos::base::{
-    ClientId, DiskError, Draw, JournalId, Latency, NodeId, Probability, Seed, SimDuration, SimTime, Ticket,
+    ClientId, DiskError, Draw, JournalId, Latency, NodeId, Probability, Seed, SimDuration, SimTime,
+    Ticket,
 };
 use atropos::clocks::{ClockConfig, DriftRate};
 use atropos::engine::{Counters, Observer, World, WorldConfig};
-use atropos::faults::{Action, ClockChange, Fault, MessageEffect, MessageFault, PartitionShape, When};
+use atropos::faults::{
+    Action, ClockChange, Fault, MessageEffect, MessageFault, PartitionShape, When,
+};
 use atropos::network::{LinkConfig, LinkEffect, LossBursts, NetworkConfig};
 use atropos::process::{Boot, Context, Process, RequestId};
 use atropos::storage::{DiskConfig, DiskFault};
 
 const MS: fn(u64) -> SimDuration = SimDuration::from_ms;
 
-/// Persists a random number every millisecond, and sends it to the other node of its pair once it is durable.
+/// Persists a random number every millisecond, and sends it to the other node of its pair once it
+/// is durable.
 #[derive(Clone, Debug)]
 struct PairedNode;
 
@@ -39,7 +44,10 @@ impl Process for PairedNode {
 
     fn start((): &(), mut boot: Boot<u64>, ctx: &mut Context<Self>) -> Self {
         let found = boot.take(JournalId(0));
-        ctx.observe((found.len() as u64, found.iter().filter(|record| record.is_err()).count() as u64));
+        ctx.observe((
+            found.len() as u64,
+            found.iter().filter(|record| record.is_err()).count() as u64,
+        ));
         ctx.set_timer((), MS(1));
         PairedNode
     }
@@ -56,10 +64,21 @@ impl Process for PairedNode {
     fn on_admin(&mut self, command: u64, ctx: &mut Context<Self>) {
         ctx.send(NodeId(ctx.id().0 ^ 1), command);
     }
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         ctx.observe((write.0, u64::from(result.is_ok())));
     }
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
 }
@@ -83,7 +102,11 @@ fn chance(p: f64) -> Probability {
 
 /// Runs with random link, disk and clock faults, recurring crashes of a random node, and `fault`.
 fn run(fault: Option<Fault>) -> (Pairs, Counters) {
-    let crash = When { first: Some(SimTime::ZERO + MS(30)), every: Some(MS(70).into()), until: SimTime::MAX };
+    let crash = When {
+        first: Some(SimTime::ZERO + MS(30)),
+        every: Some(MS(70).into()),
+        until: SimTime::MAX,
+    };
     let crash = Fault {
         when: crash,
         action: Action::Crash(Target::Random),
@@ -91,19 +114,37 @@ fn run(fault: Option<Fault>) -> (Pairs, Counters) {
         max_down: None,
     };
     let links = LinkConfig {
-        latency: Latency::Uniform { min: MS(1), max: MS(4) },
+        latency: Latency::Uniform {
+            min: MS(1),
+            max: MS(4),
+        },
         loss: chance(0.05),
         duplicate: chance(0.05),
         corrupt: chance(0.05),
         reorder: chance(0.05),
-        bursts: LossBursts { every: MS(100), lasts: MS(20), loss: chance(0.5) },
+        bursts: LossBursts {
+            every: MS(100),
+            lasts: MS(20),
+            loss: chance(0.5),
+        },
         bandwidth: Some(100_000),
         ..LinkConfig::default()
     };
-    let sync = Latency::Uniform { min: MS(0), max: MS(3) };
+    let sync = Latency::Uniform {
+        min: MS(0),
+        max: MS(3),
+    };
     let config = WorldConfig {
-        network: NetworkConfig { links, ..NetworkConfig::default() },
-        disk: DiskConfig { sync, torn: chance(0.5), fail_sync: chance(0.02), bit_rot: chance(0.1) },
+        network: NetworkConfig {
+            links,
+            ..NetworkConfig::default()
+        },
+        disk: DiskConfig {
+            sync,
+            torn: chance(0.5),
+            fail_sync: chance(0.02),
+            bit_rot: chance(0.1),
+        },
         clock: ClockConfig {
             offset: MS(5),
             drift: 1_000,
@@ -128,25 +169,51 @@ fn faults() -> Vec<Action> {
     let one = |id| Target::Nodes(vec![NodeId(id)]);
     let message = |effect| {
         let (from, to) = (Some(NodeId(0)), None);
-        Action::Messages(MessageFault { message: None, from, to, nth: 1, count: 10, effect })
+        Action::Messages(MessageFault {
+            message: None,
+            from,
+            to,
+            nth: 1,
+            count: 10,
+            effect,
+        })
     };
     let nodes = vec![
         Action::Crash(target()),
         Action::Restart(target()),
         Action::Pause(target()),
         Action::Replace(target()),
-        Action::CrashLoop { target: target(), times: 3, up: MS(3) },
-        Action::RollingRestart { target: Target::Nodes(vec![NodeId(0), NodeId(1)]), up: MS(3) },
-        Action::SlowNode { target: target(), service_time: MS(2) },
-        Action::Admin { command: "7".to_owned(), target: target() },
+        Action::CrashLoop {
+            target: target(),
+            times: 3,
+            up: MS(3),
+        },
+        Action::RollingRestart {
+            target: Target::Nodes(vec![NodeId(0), NodeId(1)]),
+            up: MS(3),
+        },
+        Action::SlowNode {
+            target: target(),
+            service_time: MS(2),
+        },
+        Action::Admin {
+            command: "7".to_owned(),
+            target: target(),
+        },
         message(MessageEffect::Drop),
         message(MessageEffect::Delay(MS(9))),
         message(MessageEffect::Duplicate),
         Action::Partition(PartitionShape::Isolate(target())),
         Action::Partition(PartitionShape::OneWay(one(0), one(1))),
-        Action::Partition(PartitionShape::Groups(vec![vec![NodeId(0)], vec![NodeId(1)]])),
+        Action::Partition(PartitionShape::Groups(vec![
+            vec![NodeId(0)],
+            vec![NodeId(1)],
+        ])),
     ];
-    let slow = DiskFault::Slow { factor: 3, by: SimDuration::ZERO };
+    let slow = DiskFault::Slow {
+        factor: 3,
+        by: SimDuration::ZERO,
+    };
     let disk_faults = [
         DiskFault::Stalled,
         slow,
@@ -155,7 +222,10 @@ fn faults() -> Vec<Action> {
         DiskFault::Full,
         DiskFault::Rots,
     ];
-    let disks = disk_faults.map(|fault| Action::Disk { ailment: fault, target: target() });
+    let disks = disk_faults.map(|fault| Action::Disk {
+        ailment: fault,
+        target: target(),
+    });
     let half = chance(0.5);
     let effects = [
         LinkEffect::Clog,
@@ -166,11 +236,28 @@ fn faults() -> Vec<Action> {
         LinkEffect::Reorder(half, MS(5)),
         LinkEffect::Narrow(5_000),
     ];
-    let links = effects.map(|effect| Action::Links { from: Some(one(0)), to: Some(one(1)), effect });
+    let links = effects.map(|effect| Action::Links {
+        from: Some(one(0)),
+        to: Some(one(1)),
+        effect,
+    });
     let drift = ClockChange::Drift(DriftRate(100_000_000));
-    let changes = [ClockChange::Ahead(MS(5)), ClockChange::Back(MS(5)), drift, ClockChange::Stop];
-    let clocks = changes.map(|change| Action::Clock { target: target(), change });
-    nodes.into_iter().chain(disks).chain(links).chain(clocks).collect()
+    let changes = [
+        ClockChange::Ahead(MS(5)),
+        ClockChange::Back(MS(5)),
+        drift,
+        ClockChange::Stop,
+    ];
+    let clocks = changes.map(|change| Action::Clock {
+        target: target(),
+        change,
+    });
+    nodes
+        .into_iter()
+        .chain(disks)
+        .chain(links)
+        .chain(clocks)
+        .collect()
 }
 
 #[test]
@@ -179,10 +266,21 @@ fn fault_on_one_pair_does_not_change_the_other_pair() {
     assert!(baseline.0[1].len() > 5_000);
     for action in faults() {
         let name = format!("{action}");
-        let when =
-            When { first: Some(SimTime::ZERO + MS(50)), every: Some(MS(90).into()), until: SimTime::MAX };
-        let (pairs, _) = run(Some(Fault { when, action, lasts: Some(MS(40).into()), max_down: None }));
+        let when = When {
+            first: Some(SimTime::ZERO + MS(50)),
+            every: Some(MS(90).into()),
+            until: SimTime::MAX,
+        };
+        let (pairs, _) = run(Some(Fault {
+            when,
+            action,
+            lasts: Some(MS(40).into()),
+            max_down: None,
+        }));
         assert_eq!(baseline.0[1], pairs.0[1], "{name} changes the other pair");
-        assert!(baseline.0[0] != pairs.0[0] || name == "restart", "{name} has no effect");
+        assert!(
+            baseline.0[0] != pairs.0[0] || name == "restart",
+            "{name} has no effect"
+        );
     }
 }

@@ -4,7 +4,8 @@ use std::convert::Infallible;
 
 use atropos::base::keys::{MomentCondition, Target};
 use atropos::base::{
-    ClientId, DiskError, JournalId, Latency, LinkId, NodeId, Probability, Seed, SimDuration, SimTime, Ticket,
+    ClientId, DiskError, JournalId, Latency, LinkId, NodeId, Probability, Seed, SimDuration,
+    SimTime, Ticket,
 };
 use atropos::engine::{Happening, Loss, Observer, World, WorldConfig};
 use atropos::faults::{Action, Fault, FaultTrigger, MessageEffect, MessageFault, When};
@@ -53,13 +54,18 @@ impl Process for Scripted {
     type Timer = u32;
 
     fn start(script: &Vec<Step>, mut boot: Boot<u64>, ctx: &mut Context<Self>) -> Self {
-        let records = boot.take(JournalId(0)).into_iter().chain(boot.take(JournalId(1)));
+        let records = boot
+            .take(JournalId(0))
+            .into_iter()
+            .chain(boot.take(JournalId(1)));
         let records = records.map(|record| record.unwrap()).collect();
         ctx.observe(Event::Booted(boot.kind, boot.incarnation, records));
         if ctx.id() == NodeId(0) && boot.kind == BootKind::First {
             for step in script {
                 match *step {
-                    Persist(journal, record) => drop(ctx.persist_in_journal(JournalId(journal), record)),
+                    Persist(journal, record) => {
+                        drop(ctx.persist_in_journal(JournalId(journal), record))
+                    }
                     Write(record) => drop(ctx.write(record)),
                     Compact(record) => drop(ctx.compact(vec![record])),
                     Send(message) => ctx.send(NodeId(1), message),
@@ -79,7 +85,13 @@ impl Process for Scripted {
     fn on_timer(&mut self, timer: u32, ctx: &mut Context<Self>) {
         ctx.observe(Event::Fired(timer));
     }
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
     fn on_admin(&mut self, command: u64, ctx: &mut Context<Self>) {
@@ -88,7 +100,12 @@ impl Process for Scripted {
             ctx.send(NodeId(1), command);
         }
     }
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         assert_eq!(result, Ok(()));
         ctx.observe(Event::Durable(write.0));
     }
@@ -106,7 +123,8 @@ impl Observer<Scripted> for EventLog {
         true
     }
     fn on_observation(&mut self, at: SimTime, node: NodeId, event: &Event) {
-        self.events.push((at.as_ns() / 1_000_000, node.0, event.clone()));
+        self.events
+            .push((at.as_ns() / 1_000_000, node.0, event.clone()));
     }
     fn on_happening(&mut self, _: SimTime, happening: &Happening<Scripted>) {
         if let Happening::Lost { why, .. } = happening {
@@ -118,7 +136,10 @@ impl Observer<Scripted> for EventLog {
 /// Syncs take 10 ms and messages take 1 ms.
 fn config(faults: Vec<Fault>) -> WorldConfig<Scripted> {
     WorldConfig {
-        disk: DiskConfig { sync: Latency::Constant(MS(10)), ..DiskConfig::default() },
+        disk: DiskConfig {
+            sync: Latency::Constant(MS(10)),
+            ..DiskConfig::default()
+        },
         faults,
         ..WorldConfig::new(Seed(1), 2)
     }
@@ -134,7 +155,9 @@ fn run(world: WorldConfig<Scripted>, script: &[Step]) -> EventLog {
 /// All events except starts, with time and node.
 fn events(world: WorldConfig<Scripted>, script: &[Step]) -> Vec<(u64, u32, Event)> {
     let all = run(world, script).events;
-    all.into_iter().filter(|(_, _, event)| !matches!(event, Event::Booted(..))).collect()
+    all.into_iter()
+        .filter(|(_, _, event)| !matches!(event, Event::Booted(..)))
+        .collect()
 }
 
 fn fault(at: u64, action: Action, lasts: Option<u64>) -> Fault {
@@ -167,13 +190,19 @@ fn effects_after_a_persist_wait_for_its_sync() {
 fn timers_fire_during_a_sync_but_their_effects_wait() {
     let script = [Persist(0, 7), Timer(1, 3)];
     // The timer fires at 3 ms; its observation leaves with the barrier at 10 ms.
-    assert_eq!(events(config(vec![]), &script), [(10, 0, Event::Fired(1)), (10, 0, Event::Durable(0))]);
+    assert_eq!(
+        events(config(vec![]), &script),
+        [(10, 0, Event::Fired(1)), (10, 0, Event::Durable(0))]
+    );
 }
 
 #[test]
 fn write_without_barrier_does_not_delay_messages() {
     let script = [Write(7), Send(1)];
-    assert_eq!(events(config(vec![]), &script), [(1, 1, Event::Got(1)), (10, 0, Event::Durable(0))]);
+    assert_eq!(
+        events(config(vec![]), &script),
+        [(1, 1, Event::Got(1)), (10, 0, Event::Durable(0))]
+    );
 }
 
 #[test]
@@ -181,7 +210,10 @@ fn writes_of_one_handler_share_a_sync() {
     let script = [Persist(0, 7), Send(1), Persist(0, 8), Send(2), Write(9)];
     let durable = |ticket| (10, 0, Event::Durable(ticket));
     let got = |message| (11, 1, Event::Got(message));
-    assert_eq!(events(config(vec![]), &script), [durable(0), durable(1), durable(2), got(1), got(2)]);
+    assert_eq!(
+        events(config(vec![]), &script),
+        [durable(0), durable(1), durable(2), got(1), got(2)]
+    );
 }
 
 #[test]
@@ -194,8 +226,15 @@ fn messages_wait_for_the_syncs_of_all_journals() {
 #[test]
 fn zero_latency_sync_completes_within_the_handler() {
     let script = [Persist(0, 7), Send(1), Observe(2)];
-    let world = WorldConfig { disk: DiskConfig::default(), ..config(vec![]) };
-    let expected = [(0, 0, Event::Custom(2)), (0, 0, Event::Durable(0)), (1, 1, Event::Got(1))];
+    let world = WorldConfig {
+        disk: DiskConfig::default(),
+        ..config(vec![])
+    };
+    let expected = [
+        (0, 0, Event::Custom(2)),
+        (0, 0, Event::Durable(0)),
+        (1, 1, Event::Got(1)),
+    ];
     assert_eq!(events(world, &script), expected);
 }
 
@@ -203,56 +242,107 @@ fn zero_latency_sync_completes_within_the_handler() {
 fn crash_drops_held_messages_and_keeps_durable_writes() {
     let script = [Persist(0, 7), Send(1), Timer(5, 30)];
     // Crash before the end of the sync: the message is not sent, and the timer is lost.
-    let log = run(config(vec![fault(5, Action::Crash(node(0)), Some(10))]), &script);
-    assert!(!log.events.iter().any(|(_, _, event)| matches!(event, Event::Got(1) | Event::Fired(5))));
+    let log = run(
+        config(vec![fault(5, Action::Crash(node(0)), Some(10))]),
+        &script,
+    );
+    assert!(
+        !log.events
+            .iter()
+            .any(|(_, _, event)| matches!(event, Event::Got(1) | Event::Fired(5)))
+    );
     let reboot = log.events.iter().find(|(at, _, _)| *at == 15);
     assert!(
         matches!(reboot, Some((15, 0, Event::Booted(BootKind::Restart, 1, records))) if records.len() <= 1)
     );
     // Crash after the sync: the record is durable.
-    let log = run(config(vec![fault(12, Action::Crash(node(0)), Some(10))]), &script);
-    assert!(log.events.contains(&(22, 0, Event::Booted(BootKind::Restart, 1, vec![7]))));
+    let log = run(
+        config(vec![fault(12, Action::Crash(node(0)), Some(10))]),
+        &script,
+    );
+    assert!(
+        log.events
+            .contains(&(22, 0, Event::Booted(BootKind::Restart, 1, vec![7])))
+    );
 }
 
 #[test]
 fn compaction_replaces_the_journal() {
     let script = [Persist(0, 7), Persist(0, 8), Compact(9), Persist(0, 10)];
-    let log = run(config(vec![fault(50, Action::Crash(node(0)), Some(10))]), &script);
-    assert!(log.events.contains(&(60, 0, Event::Booted(BootKind::Restart, 1, vec![9, 10]))));
+    let log = run(
+        config(vec![fault(50, Action::Crash(node(0)), Some(10))]),
+        &script,
+    );
+    assert!(
+        log.events
+            .contains(&(60, 0, Event::Booted(BootKind::Restart, 1, vec![9, 10])))
+    );
 }
 
 #[test]
 fn paused_node_receives_messages_in_order_after_the_pause() {
-    let script = [Send(1), Send(2), Timer(1, 30), Timer(2, 40), Timer(2, 200), Cancel(1)];
-    let faults =
-        vec![fault(0, Action::Pause(node(1)), Some(50)), fault(35, Action::Pause(node(0)), Some(100))];
-    let expected = [(50, 1, Event::Got(1)), (50, 1, Event::Got(2)), (200, 0, Event::Fired(2))];
+    let script = [
+        Send(1),
+        Send(2),
+        Timer(1, 30),
+        Timer(2, 40),
+        Timer(2, 200),
+        Cancel(1),
+    ];
+    let faults = vec![
+        fault(0, Action::Pause(node(1)), Some(50)),
+        fault(35, Action::Pause(node(0)), Some(100)),
+    ];
+    let expected = [
+        (50, 1, Event::Got(1)),
+        (50, 1, Event::Got(2)),
+        (200, 0, Event::Fired(2)),
+    ];
     assert_eq!(events(config(faults), &script), expected);
 }
 
 #[test]
 fn timer_that_expires_during_a_pause_fires_at_its_end() {
     let faults = vec![fault(20, Action::Pause(node(0)), Some(100))];
-    assert_eq!(events(config(faults), &[Timer(1, 30)]), [(120, 0, Event::Fired(1))]);
+    assert_eq!(
+        events(config(faults), &[Timer(1, 30)]),
+        [(120, 0, Event::Fired(1))]
+    );
 }
 
 #[test]
 fn node_with_service_time_handles_one_message_at_a_time() {
-    let world = WorldConfig { service_time: MS(5), ..config(vec![]) };
+    let world = WorldConfig {
+        service_time: MS(5),
+        ..config(vec![])
+    };
     let got = |at, message| (at, 1, Event::Got(message));
-    assert_eq!(events(world, &[Send(1), Send(2), Send(3)]), [got(6, 1), got(11, 2), got(16, 3)]);
+    assert_eq!(
+        events(world, &[Send(1), Send(2), Send(3)]),
+        [got(6, 1), got(11, 2), got(16, 3)]
+    );
 }
 
 #[test]
 fn messages_to_a_crashed_node_are_lost() {
-    let log = run(config(vec![fault(0, Action::Crash(node(1)), None)]), &[Send(1)]);
+    let log = run(
+        config(vec![fault(0, Action::Crash(node(1)), None)]),
+        &[Send(1)],
+    );
     assert_eq!(log.lost, [Loss::Down]);
 }
 
 #[test]
 fn message_faults_and_random_faults_have_own_counters() {
     let counters = |effect| {
-        let message_fault = MessageFault { message: None, from: None, to: None, nth: 1, count: 1, effect };
+        let message_fault = MessageFault {
+            message: None,
+            from: None,
+            to: None,
+            nth: 1,
+            count: 1,
+            effect,
+        };
         let faults = vec![fault(0, Action::Messages(message_fault), None)];
         let mut world: World<Scripted> = World::new(config(faults), Vec::new(), Vec::new());
         world.run_until(SimTime::ZERO + MS(1), 100, &mut ());
@@ -261,35 +351,73 @@ fn message_faults_and_random_faults_have_own_counters() {
         *world.counters()
     };
     let repeated = counters(MessageEffect::Duplicate);
-    assert_eq!((repeated.messages_repeated, repeated.messages_duplicated), (1, 0));
+    assert_eq!(
+        (repeated.messages_repeated, repeated.messages_duplicated),
+        (1, 0)
+    );
     let dropped = counters(MessageEffect::Drop);
-    assert_eq!((dropped.messages_dropped, dropped.messages_lost, dropped.messages_delivered), (1, 0, 0));
+    assert_eq!(
+        (
+            dropped.messages_dropped,
+            dropped.messages_lost,
+            dropped.messages_delivered
+        ),
+        (1, 0, 0)
+    );
     let delayed = counters(MessageEffect::Delay(MS(3)));
-    assert_eq!((delayed.messages_delayed, delayed.messages_delivered), (1, 1));
+    assert_eq!(
+        (delayed.messages_delayed, delayed.messages_delivered),
+        (1, 1)
+    );
 }
 
 #[test]
 fn admin_commands_reach_their_node() {
-    let admin = Action::Admin { command: "42".to_owned(), target: node(1) };
-    let world = WorldConfig { admin: |text| text.parse().ok(), ..config(vec![fault(3, admin, None)]) };
+    let admin = Action::Admin {
+        command: "42".to_owned(),
+        target: node(1),
+    };
+    let world = WorldConfig {
+        admin: |text| text.parse().ok(),
+        ..config(vec![fault(3, admin, None)])
+    };
     assert_eq!(events(world, &[]), [(3, 1, Event::Custom(42))]);
 }
 
 #[test]
 fn scripted_decision_controls_message_loss() {
     let arrives = |word| {
-        let links = LinkConfig { loss: Probability::new(0.5).unwrap(), ..NetworkConfig::default().links };
-        let network = NetworkConfig { links, ..NetworkConfig::default() };
-        let world = WorldConfig { network, ..config(vec![]) };
+        let links = LinkConfig {
+            loss: Probability::new(0.5).unwrap(),
+            ..NetworkConfig::default().links
+        };
+        let network = NetworkConfig {
+            links,
+            ..NetworkConfig::default()
+        };
+        let world = WorldConfig {
+            network,
+            ..config(vec![])
+        };
         let mut world: World<Scripted> = World::new(world, vec![Send(1), Send(2)], Vec::new());
         let link = LinkId::new(NodeId(0), NodeId(1));
-        world
-            .override_random_draw(RandomDrawId::Message { link, sent: SimTime::ZERO, nth: 1, draw: 0 }, word);
+        world.override_random_draw(
+            RandomDrawId::Message {
+                link,
+                sent: SimTime::ZERO,
+                nth: 1,
+                draw: 0,
+            },
+            word,
+        );
         let mut log = EventLog::default();
         world.run_until(SimTime::ZERO + MS(100), 1_000, &mut log);
         log.events.contains(&(1, 1, Event::Got(2)))
     };
-    assert!(!arrives(0), "word 0 makes every random fault occur, so the message is lost");
+    assert!(
+        !arrives(0),
+        "word 0 makes every random fault occur, so the message is lost"
+    );
     assert!(arrives(u64::MAX));
 }
 
@@ -332,8 +460,9 @@ impl Process for Host {
 
     fn start(script: &Vec<Step>, boot: Boot<u64>, ctx: &mut Context<Self>) -> Self {
         let processes = [0, 1].map(|index| {
-            let inner = boot
-                .select_nested_process_records(Some, |record| (record % 10 == index).then_some(record / 10));
+            let inner = boot.select_nested_process_records(Some, |record| {
+                (record % 10 == index).then_some(record / 10)
+            });
             ctx.run_process(&Inner(index), |ctx| Scripted::start(script, inner, ctx))
         });
         Host { processes }
@@ -342,13 +471,21 @@ impl Process for Host {
     fn on_message(&mut self, from: NodeId, message: u64, ctx: &mut Context<Self>) {
         let index = message % 10;
         let process = &mut self.processes[index as usize];
-        ctx.run_process(&Inner(index), |ctx| process.on_message(from, message / 10, ctx));
+        ctx.run_process(&Inner(index), |ctx| {
+            process.on_message(from, message / 10, ctx)
+        });
     }
     fn on_timer(&mut self, (index, timer): (u64, u32), ctx: &mut Context<Self>) {
         let process = &mut self.processes[index as usize];
         ctx.run_process(&Inner(index), |ctx| process.on_timer(timer, ctx));
     }
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
@@ -365,23 +502,40 @@ impl Observer<Host> for HostLog {
         true
     }
     fn on_observation(&mut self, at: SimTime, node: NodeId, (index, event): &(u64, Event)) {
-        self.0.push((at.as_ns() / 1_000_000, node.0, *index, event.clone()));
+        self.0
+            .push((at.as_ns() / 1_000_000, node.0, *index, event.clone()));
     }
 }
 
 #[test]
 fn host_separates_the_state_of_its_inner_processes() {
     let crash = fault(50, Action::Crash(node(0)), Some(10));
-    let world =
-        WorldConfig { disk: config(vec![]).disk, faults: vec![crash], ..WorldConfig::new(Seed(1), 2) };
-    let mut world: World<Host> = World::new(world, vec![Persist(0, 7), Send(1), Timer(4, 20)], Vec::new());
+    let world = WorldConfig {
+        disk: config(vec![]).disk,
+        faults: vec![crash],
+        ..WorldConfig::new(Seed(1), 2)
+    };
+    let mut world: World<Host> = World::new(
+        world,
+        vec![Persist(0, 7), Send(1), Timer(4, 20)],
+        Vec::new(),
+    );
     let mut log = HostLog::default();
     world.run_until(SimTime::ZERO + MS(100), 1_000, &mut log);
     for index in [0, 1] {
-        assert!(log.0.contains(&(11, 1, index, Event::Got(1))), "sent after the sync of the host");
-        assert!(log.0.contains(&(20, 0, index, Event::Fired(4))), "each inner process has its own timer");
+        assert!(
+            log.0.contains(&(11, 1, index, Event::Got(1))),
+            "sent after the sync of the host"
+        );
+        assert!(
+            log.0.contains(&(20, 0, index, Event::Fired(4))),
+            "each inner process has its own timer"
+        );
         let booted = Event::Booted(BootKind::Restart, 1, vec![7]);
-        assert!(log.0.contains(&(60, 0, index, booted)), "each inner process reads only its own record");
+        assert!(
+            log.0.contains(&(60, 0, index, booted)),
+            "each inner process reads only its own record"
+        );
     }
 }
 
@@ -396,7 +550,12 @@ fn create_world(change: impl FnOnce(&mut WorldConfig<Scripted>)) {
 fn fault_on_an_unknown_node_is_an_error() {
     let action = Action::Crash(Target::Nodes(vec![NodeId(0), NodeId(3)]));
     create_world(|config| {
-        config.faults = vec![Fault { when: When::once(SimTime::ZERO), action, lasts: None, max_down: None }];
+        config.faults = vec![Fault {
+            when: When::once(SimTime::ZERO),
+            action,
+            lasts: None,
+            max_down: None,
+        }];
     });
 }
 
@@ -404,7 +563,11 @@ fn fault_on_an_unknown_node_is_an_error() {
 #[should_panic(expected = "fault 1 (`pause`) names n9, but the cluster has 3 nodes, from n0")]
 fn fault_on_a_role_with_an_unknown_node_is_an_error() {
     let (name, nodes) = ("server".to_owned(), vec![NodeId(9)]);
-    let action = Action::Pause(Target::Role { name, nodes, target: Box::new(Target::All) });
+    let action = Action::Pause(Target::Role {
+        name,
+        nodes,
+        target: Box::new(Target::All),
+    });
     create_world(|config| config.faults = vec![Fault::new(When::once(SimTime::ZERO), action)]);
 }
 
@@ -412,18 +575,29 @@ fn fault_on_a_role_with_an_unknown_node_is_an_error() {
 #[should_panic(expected = "a trigger names the missing fault number 0")]
 fn trigger_of_an_unknown_fault_is_an_error() {
     let condition = MomentCondition::new("elected");
-    create_world(|config| config.triggers = vec![FaultTrigger { fault: 0, condition }]);
+    create_world(|config| {
+        config.triggers = vec![FaultTrigger {
+            fault: 0,
+            condition,
+        }]
+    });
 }
 
 #[test]
 #[should_panic(expected = "a command is sent to n3, which is not a node")]
 fn command_to_an_unknown_node_is_an_error() {
-    let mut world: World<Scripted> = World::new(WorldConfig::new(Seed(1), 3), Vec::new(), Vec::new());
+    let mut world: World<Scripted> =
+        World::new(WorldConfig::new(Seed(1), 3), Vec::new(), Vec::new());
     world.send_command(NodeId(3), 7);
 }
 
 #[test]
 #[should_panic(expected = "the latency of the network has the minimum 3ms, which is above 1ms")]
 fn latency_with_reversed_limits_is_an_error() {
-    create_world(|config| config.network.links.latency = Latency::Uniform { min: MS(3), max: MS(1) });
+    create_world(|config| {
+        config.network.links.latency = Latency::Uniform {
+            min: MS(3),
+            max: MS(1),
+        }
+    });
 }

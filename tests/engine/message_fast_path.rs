@@ -1,5 +1,6 @@
-//! The engine delivers messages on a fast path while no fault and no override affects them. The fast path and the slow
-//! path produce the same digests and counters. So do cloned worlds, and worlds that run in small steps.
+//! The engine delivers messages on a fast path while no fault and no override affects them. The
+//! fast path and the slow path produce the same digests and counters. So do cloned worlds, and
+//! worlds that run in small steps.
 
 use atropos::base::keys::Target;
 use atropos::base::{
@@ -23,7 +24,10 @@ fn at(ms: u64) -> SimTime {
 }
 
 fn uniform(min_us: u64, max_us: u64) -> Latency {
-    Latency::Uniform { min: US(min_us), max: US(max_us) }
+    Latency::Uniform {
+        min: US(min_us),
+        max: US(max_us),
+    }
 }
 
 /// A random fault with a random target and schedule.
@@ -40,7 +44,10 @@ fn fault(draws: &mut RandomStream, nodes: u32) -> Fault {
         2 | 3 => Action::Pause(target),
         4 => Action::Partition(PartitionShape::Isolate(target)),
         5 => Action::Heal,
-        6 => Action::Admin { command: "campaign".to_owned(), target },
+        6 => Action::Admin {
+            command: "campaign".to_owned(),
+            target,
+        },
         _ => {
             let effect = match draws.below(3) {
                 0 => MessageEffect::Drop,
@@ -48,35 +55,65 @@ fn fault(draws: &mut RandomStream, nodes: u32) -> Fault {
                 _ => MessageEffect::Duplicate,
             };
             let (nth, count) = (1 + draws.below(3), 1 + draws.below(20));
-            Action::Messages(MessageFault { nth, count, ..MessageFault::new(effect) })
+            Action::Messages(MessageFault {
+                nth,
+                count,
+                ..MessageFault::new(effect)
+            })
         }
     };
     let every = (draws.below(2) == 0).then(|| SimDuration::from_ms(50 + draws.below(400)));
-    let when =
-        When { first: Some(at(100 + draws.below(1_500))), every: every.map(Into::into), until: at(3_000) };
-    Fault { when, action, lasts: Some(SimDuration::from_ms(1 + draws.below(300)).into()), max_down: None }
+    let when = When {
+        first: Some(at(100 + draws.below(1_500))),
+        every: every.map(Into::into),
+        until: at(3_000),
+    };
+    Fault {
+        when,
+        action,
+        lasts: Some(SimDuration::from_ms(1 + draws.below(300)).into()),
+        max_down: None,
+    }
 }
 
 /// A cluster with network, disks, service time and faults drawn from `seed`.
 fn world(seed: u64) -> RaftWorld {
     let mut draws = RandomStream::new(Seed(seed), RandomStreamId::Nemesis(77));
-    let share =
-        |draws: &mut RandomStream| Probability::new([0.0, 0.05, 0.2][draws.below(3) as usize]).unwrap();
-    let latency = if draws.below(2) == 0 { Latency::Constant(US(1_000)) } else { uniform(500, 5_000) };
+    let share = |draws: &mut RandomStream| {
+        Probability::new([0.0, 0.05, 0.2][draws.below(3) as usize]).unwrap()
+    };
+    let latency = if draws.below(2) == 0 {
+        Latency::Constant(US(1_000))
+    } else {
+        uniform(500, 5_000)
+    };
     let (loss, duplicate) = (share(&mut draws), share(&mut draws));
-    let links = LinkConfig { latency, loss, duplicate, ..NetworkConfig::default().links };
+    let links = LinkConfig {
+        latency,
+        loss,
+        duplicate,
+        ..NetworkConfig::default().links
+    };
     let slow = LinkOverride {
         from: vec![NodeId(0)],
         latency: Some(Latency::Constant(US(8_000))),
         ..LinkOverride::default()
     };
-    let overrides = if draws.below(3) == 0 { vec![slow] } else { Vec::new() };
+    let overrides = if draws.below(3) == 0 {
+        vec![slow]
+    } else {
+        Vec::new()
+    };
     let clients = WorkloadConfig {
         clients: 3,
         think: uniform(100, 5_000),
         keys: 2,
         skew: 0.5,
-        mix: Mix { reads: 1, writes: 1, cas: 1 },
+        mix: Mix {
+            reads: 1,
+            writes: 1,
+            cas: 1,
+        },
         readers: 0,
         until: None,
         reads_back: false,
@@ -88,11 +125,27 @@ fn world(seed: u64) -> RaftWorld {
     };
     let nodes = 3 + 2 * draws.below(2) as u32;
     let faults = (0..6).map(|_| fault(&mut draws, nodes)).collect();
-    let sync = if draws.below(2) == 0 { Latency::ZERO } else { uniform(100, 2_000) };
+    let sync = if draws.below(2) == 0 {
+        Latency::ZERO
+    } else {
+        uniform(100, 2_000)
+    };
     let config = WorldConfig {
-        network: NetworkConfig { links, fifo: draws.below(2) == 0, overrides, ..NetworkConfig::default() },
-        disk: DiskConfig { sync, ..DiskConfig::default() },
-        service_time: if draws.below(3) == 0 { US(50) } else { SimDuration::ZERO },
+        network: NetworkConfig {
+            links,
+            fifo: draws.below(2) == 0,
+            overrides,
+            ..NetworkConfig::default()
+        },
+        disk: DiskConfig {
+            sync,
+            ..DiskConfig::default()
+        },
+        service_time: if draws.below(3) == 0 {
+            US(50)
+        } else {
+            SimDuration::ZERO
+        },
         faults,
         admin: RaftAdmin::parse,
         ..WorldConfig::new(Seed(seed), nodes)
@@ -103,7 +156,13 @@ fn world(seed: u64) -> RaftWorld {
 
 /// Overrides a random draw that never occurs. An active override forces the slow path.
 fn disable_fast_path(world: &mut RaftWorld) {
-    world.override_random_draw(RandomDrawId::Stream { name: RandomStreamId::Nemesis(4_000), nth: 9 }, 3);
+    world.override_random_draw(
+        RandomDrawId::Stream {
+            name: RandomStreamId::Nemesis(4_000),
+            nth: 9,
+        },
+        3,
+    );
 }
 
 fn run_to_end(mut world: RaftWorld) -> (u64, Counters) {
@@ -117,12 +176,20 @@ fn all_execution_paths_produce_the_same_digest() {
         let fast = run_to_end(world(seed));
         let mut slow = world(seed);
         disable_fast_path(&mut slow);
-        assert_eq!(run_to_end(slow), fast, "seed {seed}, slow path from the start");
+        assert_eq!(
+            run_to_end(slow),
+            fast,
+            "seed {seed}, slow path from the start"
+        );
         let mut middle = world(seed);
         middle.run_until(at(900), u64::MAX, &mut ());
         let clone = middle.clone();
         disable_fast_path(&mut middle);
-        assert_eq!(run_to_end(middle), fast, "seed {seed}, slow path from 900 ms on");
+        assert_eq!(
+            run_to_end(middle),
+            fast,
+            "seed {seed}, slow path from 900 ms on"
+        );
         assert_eq!(run_to_end(clone), fast, "seed {seed}, cloned at 900 ms");
         let mut stepped = world(seed);
         for ms in 0..3_500 {
@@ -135,7 +202,9 @@ fn all_execution_paths_produce_the_same_digest() {
 /// A change here is a breaking change: see `DIGEST_SCHEME` and the changelog.
 #[test]
 fn golden_digests_of_worlds_with_faults() {
-    let digests: Vec<String> = (0..16).map(|seed| format!("{:016x}", run_to_end(world(seed)).0)).collect();
+    let digests: Vec<String> = (0..16)
+        .map(|seed| format!("{:016x}", run_to_end(world(seed)).0))
+        .collect();
     assert_eq!(digests, GOLDEN);
 }
 

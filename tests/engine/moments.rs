@@ -14,8 +14,10 @@ use atropos::{network, registry};
 
 const MS: fn(u64) -> SimDuration = SimDuration::from_ms;
 
-const RECEIVED: Moment =
-    Moment { name: "received", doc: "A node received a message. The peer is the sender." };
+const RECEIVED: Moment = Moment {
+    name: "received",
+    doc: "A node received a message. The peer is the sender.",
+};
 
 /// Node 0 sends a message to node 1 every 10 ms. A message takes 1 ms.
 struct Sender;
@@ -43,7 +45,13 @@ impl Process for Sender {
     fn on_message(&mut self, from: NodeId, _: u64, ctx: &mut Context<Self>) {
         ctx.report_moment(&RECEIVED, Some(from));
     }
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
 }
@@ -62,36 +70,65 @@ impl Observer<Sender> for Crashes {
 
 /// Runs for 55 ms. A crashed node restarts after 1 ms.
 fn crashes_at_moment(target: Target, condition: MomentCondition) -> Vec<(u64, u32)> {
-    let when = When { first: None, every: None, until: SimTime::ZERO + MS(45) };
+    let when = When {
+        first: None,
+        every: None,
+        until: SimTime::ZERO + MS(45),
+    };
     let config = WorldConfig {
         network: network::NetworkConfig::default(),
         faults: vec![Fault::new(when, Action::Crash(target)).with_duration(MS(1))],
-        triggers: vec![FaultTrigger { fault: 0, condition }],
+        triggers: vec![FaultTrigger {
+            fault: 0,
+            condition,
+        }],
         ..WorldConfig::new(Seed(1), 2)
     };
     let mut crashes = Crashes::default();
-    World::<Sender>::new(config, (), Vec::new()).run_until(SimTime::ZERO + MS(55), u64::MAX, &mut crashes);
+    World::<Sender>::new(config, (), Vec::new()).run_until(
+        SimTime::ZERO + MS(55),
+        u64::MAX,
+        &mut crashes,
+    );
     crashes.0
 }
 
 #[test]
 fn moments_before_since_do_not_count() {
-    let condition =
-        MomentCondition { since: SimTime::ZERO + MS(21), nth: Some(2), ..MomentCondition::new("received") };
+    let condition = MomentCondition {
+        since: SimTime::ZERO + MS(21),
+        nth: Some(2),
+        ..MomentCondition::new("received")
+    };
     assert_eq!(crashes_at_moment(Target::Itself, condition), [(31, 1)]);
 }
 
 #[test]
 fn fault_hits_the_nodes_of_its_moment() {
     let condition = MomentCondition::new("received");
-    assert_eq!(crashes_at_moment(Target::Itself, condition.clone()), [(11, 1), (21, 1), (31, 1), (41, 1)]);
-    let second = MomentCondition { nth: Some(2), ..condition.clone() };
+    assert_eq!(
+        crashes_at_moment(Target::Itself, condition.clone()),
+        [(11, 1), (21, 1), (31, 1), (41, 1)]
+    );
+    let second = MomentCondition {
+        nth: Some(2),
+        ..condition.clone()
+    };
     assert_eq!(crashes_at_moment(Target::Peer, second.clone()), [(21, 0)]);
-    let later = MomentCondition { after: MS(7).into(), ..second };
+    let later = MomentCondition {
+        after: MS(7).into(),
+        ..second
+    };
     assert_eq!(crashes_at_moment(Target::Itself, later), [(28, 1)]);
-    let never = MomentCondition { chance: Probability::NEVER, ..condition };
+    let never = MomentCondition {
+        chance: Probability::NEVER,
+        ..condition
+    };
     assert_eq!(crashes_at_moment(Target::Itself, never), []);
-    assert_eq!(crashes_at_moment(Target::Itself, MomentCondition::new("sent")), []);
+    assert_eq!(
+        crashes_at_moment(Target::Itself, MomentCondition::new("sent")),
+        []
+    );
 }
 
 #[derive(Default)]
@@ -109,8 +146,13 @@ impl Watcher for Trace {
 }
 
 fn trace(text: &str, seed: u64) -> Vec<TraceLine> {
-    let source = Source { path: "moment.toml", name: "moment".to_owned(), text: text.as_bytes() };
-    let scenario = scenario::read(source, &registry::specs()).unwrap_or_else(|problems| panic!("{problems}"));
+    let source = Source {
+        path: "moment.toml",
+        name: "moment".to_owned(),
+        text: text.as_bytes(),
+    };
+    let scenario =
+        scenario::read(source, &registry::specs()).unwrap_or_else(|problems| panic!("{problems}"));
     let mut trace = Trace::default();
     registry::run(&scenario, Seed(seed), &mut trace);
     trace.0
@@ -118,22 +160,47 @@ fn trace(text: &str, seed: u64) -> Vec<TraceLine> {
 
 #[test]
 fn new_leader_crashes_before_it_handles_another_event() {
-    let text = "protocol = \"raft\"\nduration = \"3s\"\n[[faults]]\nkind = \"crash\"\ntarget = \"itself\"\n\
-                when = { moment = \"elected\", nth = 2 }\nfor = \"1s\"\n\
-                [[faults]]\nkind = \"crash\"\ntarget = \"leader\"\nat = \"1s\"\nfor = \"1s\"\n";
+    let text = "protocol = \"raft\"\n\
+         duration = \"3s\"\n\
+         [[faults]]\n\
+         kind = \"crash\"\n\
+         target = \"itself\"\n\
+         when = { moment = \"elected\", nth = 2 }\n\
+         for = \"1s\"\n\
+         [[faults]]\n\
+         kind = \"crash\"\n\
+         target = \"leader\"\n\
+         at = \"1s\"\n\
+         for = \"1s\"\n";
     let lines = trace(text, 1);
-    let elected: Vec<&TraceLine> = lines.iter().filter(|line| line.text.starts_with("elected")).collect();
+    let elected: Vec<&TraceLine> = lines
+        .iter()
+        .filter(|line| line.text.starts_with("elected"))
+        .collect();
     let crashes: Vec<&TraceLine> = lines.iter().filter(|line| line.kind == "crash").collect();
     assert_eq!((crashes.len(), crashes[1].event), (2, elected[1].event + 1));
-    assert_eq!((crashes[1].time, &crashes[1].place), (elected[1].time, &elected[1].place));
+    assert_eq!(
+        (crashes[1].time, &crashes[1].place),
+        (elected[1].time, &elected[1].place)
+    );
 }
 
 /// Each vote makes the candidate campaign again, which leads to more votes.
 #[test]
 fn fault_that_causes_its_own_moment_does_not_flood_the_cluster() {
-    let text = "protocol = \"raft\"\nnodes = 3\nduration = \"1s\"\n[raft]\npre_vote = false\n\
-                check_quorum = false\n[[faults]]\nkind = \"admin\"\ncommand = \"campaign\"\ntarget = \"peer\"\n\
-                when = { moment = \"voted\" }\n[limits]\nevents = 100_000\n";
+    let text = "protocol = \"raft\"\n\
+         nodes = 3\n\
+         duration = \"1s\"\n\
+         [raft]\n\
+         pre_vote = false\n\
+         check_quorum = false\n\
+         [[faults]]\n\
+         kind = \"admin\"\n\
+         command = \"campaign\"\n\
+         target = \"peer\"\n\
+         when = { moment = \"voted\" }\n\
+         [limits]\n\
+         events = 100_000\n";
     let lines = trace(text, 1);
     assert!((1_000..10_000).contains(&lines.len()), "{}", lines.len());
     assert!(lines.last().unwrap().time.as_ns() > 990_000_000);
@@ -143,7 +210,10 @@ fn fault_that_causes_its_own_moment_does_not_flood_the_cluster() {
 #[test]
 fn protocols_reach_all_their_moments() {
     for ProtocolSpec { name, section, .. } in registry::specs() {
-        let spec = registry::specs().into_iter().find(|spec| spec.name == name).unwrap();
+        let spec = registry::specs()
+            .into_iter()
+            .find(|spec| spec.name == name)
+            .unwrap();
         let declared: BTreeSet<&str> = spec.list_moments().map(|moment| moment.name).collect();
         assert!(!declared.is_empty(), "{} has no moments", section.name);
         let mut reached = BTreeSet::new();
@@ -154,9 +224,16 @@ fn protocols_reach_all_their_moments() {
                 _ => 5,
             };
             let text = format!(
-                "protocol = \"{name}\"\npreset = \"hunt\"\nnodes = {nodes}\n[swarm]\nmoments = 1.0\n"
+                "protocol = \"{name}\"\n\
+                 preset = \"hunt\"\n\
+                 nodes = {nodes}\n\
+                 [swarm]\n\
+                 moments = 1.0\n"
             );
-            for line in trace(&text, seed).iter().filter(|line| line.kind == "moment") {
+            for line in trace(&text, seed)
+                .iter()
+                .filter(|line| line.kind == "moment")
+            {
                 reached.insert(line.text.split(',').next().unwrap().to_owned());
             }
             if reached.len() == declared.len() {

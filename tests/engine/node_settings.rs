@@ -20,7 +20,10 @@ impl Watcher for PreVoteRequests {
     fn on_line(&mut self, line: TraceLine) {
         if line.kind == "message" && line.text.contains("PreVote") {
             let is_early = line.time.since(SimTime::ZERO) < SimDuration::from_secs(2);
-            self.0.insert((line.place[..2].to_owned(), if is_early { "before" } else { "after" }));
+            self.0.insert((
+                line.place[..2].to_owned(),
+                if is_early { "before" } else { "after" },
+            ));
         }
     }
 }
@@ -36,7 +39,10 @@ fn list_pre_vote_requests(tables: &str) -> Vec<(String, &'static str)> {
         [[faults]]\nkind = 'drop'\nmessage = 'Vote'\ncount = 1000000
         [[faults]]\nkind = 'crash'\ntarget = [0, 1]\nat = '1990ms'\nfor = '10ms'"
     ));
-    assert_eq!(read(&to_toml(&scenario)).node_settings, scenario.node_settings);
+    assert_eq!(
+        read(&to_toml(&scenario)).node_settings,
+        scenario.node_settings
+    );
     let mut requests = PreVoteRequests::default();
     registry::run(&scenario, Seed(1), &mut requests);
     requests.0.into_iter().collect()
@@ -45,16 +51,28 @@ fn list_pre_vote_requests(tables: &str) -> Vec<(String, &'static str)> {
 #[test]
 fn node_reads_its_own_settings_when_it_starts() {
     let requests = |all: &[(&str, &'static str)]| {
-        all.iter().map(|(node, at)| (node.to_string(), *at)).collect::<Vec<_>>()
+        all.iter()
+            .map(|(node, at)| (node.to_string(), *at))
+            .collect::<Vec<_>>()
     };
     assert_eq!(list_pre_vote_requests(""), []);
     let of_one_node = "[[node_settings]]\nnodes = [2]\nset = { pre_vote = true }";
-    assert_eq!(list_pre_vote_requests(of_one_node), requests(&[("n2", "after"), ("n2", "before")]));
+    assert_eq!(
+        list_pre_vote_requests(of_one_node),
+        requests(&[("n2", "after"), ("n2", "before")])
+    );
     // Node 2 never restarts.
     let upgrade = "[[node_settings]]\nsince = '500ms'\nset = { pre_vote = true }";
-    assert_eq!(list_pre_vote_requests(upgrade), requests(&[("n0", "after"), ("n1", "after")]));
-    let exception = format!("{upgrade}\n[[node_settings]]\nnodes = [0]\nset = {{ max_entries = 1 }}");
-    assert_eq!(list_pre_vote_requests(&exception), requests(&[("n1", "after")]));
+    assert_eq!(
+        list_pre_vote_requests(upgrade),
+        requests(&[("n0", "after"), ("n1", "after")])
+    );
+    let exception =
+        format!("{upgrade}\n[[node_settings]]\nnodes = [0]\nset = {{ max_entries = 1 }}");
+    assert_eq!(
+        list_pre_vote_requests(&exception),
+        requests(&[("n1", "after")])
+    );
 }
 
 #[test]
@@ -66,18 +84,27 @@ fn every_protocol_supports_node_settings() {
         ("abd", "resend_after = '1ms'"),
         ("primary-secondary", "heartbeat_interval = '20ms'"),
     ] {
-        let [plain, changed] =
-            [String::new(), format!("[[node_settings]]\nset = {{ {setting} }}")].map(|table| {
-                let scenario = read(&format!("protocol = '{protocol}'\nnodes = 6\nduration = '2s'\n{table}"));
-                registry::run(&scenario, Seed(1), &mut ())
-            });
-        assert!(changed.violation().is_none() && changed.digest != plain.digest, "{protocol}");
+        let [plain, changed] = [
+            String::new(),
+            format!("[[node_settings]]\nset = {{ {setting} }}"),
+        ]
+        .map(|table| {
+            let scenario = read(&format!(
+                "protocol = '{protocol}'\nnodes = 6\nduration = '2s'\n{table}"
+            ));
+            registry::run(&scenario, Seed(1), &mut ())
+        });
+        assert!(
+            changed.violation().is_none() && changed.digest != plain.digest,
+            "{protocol}"
+        );
     }
 }
 
 #[test]
 fn swarm_and_liveness_bound_allow_for_node_settings() {
-    let leases = read("protocol = 'raft'\npreset = 'hunt'\nnode_settings = [{ set = { reads = 'lease' } }]");
+    let leases =
+        read("protocol = 'raft'\npreset = 'hunt'\nnode_settings = [{ set = { reads = 'lease' } }]");
     let may_select = |kind| leases.swarm.as_ref().unwrap().may_select_fault_kind(kind);
     assert!(may_select("drift_clock") && !may_select("stop_clock") && !may_select("step_clock"));
     let slow = read(

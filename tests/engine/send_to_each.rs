@@ -30,7 +30,9 @@ impl Process for Announcer {
 
     fn start(uses_send_to_each: &bool, _: Boot<u64>, ctx: &mut Context<Self>) -> Self {
         ctx.set_timer((), MS(3));
-        Announcer { uses_send_to_each: *uses_send_to_each }
+        Announcer {
+            uses_send_to_each: *uses_send_to_each,
+        }
     }
 
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
@@ -42,31 +44,58 @@ impl Process for Announcer {
             }
             match self.uses_send_to_each {
                 true => ctx.send_to_each(&RECEIVERS, &message, when),
-                false => RECEIVERS.iter().for_each(|to| ctx.send_message(*to, message, when)),
+                false => RECEIVERS
+                    .iter()
+                    .for_each(|to| ctx.send_message(*to, message, when)),
             }
         }
     }
 
     fn on_message(&mut self, _: NodeId, _: u64, _: &mut Context<Self>) {}
 
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
 }
 
 fn run(seed: u64, uses_send_to_each: bool) -> (u64, Counters) {
     let share = Probability::new(0.1).unwrap();
-    let latency = Latency::Uniform { min: MS(1), max: MS(9) };
-    let links = LinkConfig { latency, loss: share, duplicate: share, ..NetworkConfig::default().links };
+    let latency = Latency::Uniform {
+        min: MS(1),
+        max: MS(9),
+    };
+    let links = LinkConfig {
+        latency,
+        loss: share,
+        duplicate: share,
+        ..NetworkConfig::default().links
+    };
     let partition = Fault {
-        when: When { first: Some(SimTime::ZERO + MS(50)), every: None, until: SimTime::MAX },
+        when: When {
+            first: Some(SimTime::ZERO + MS(50)),
+            every: None,
+            until: SimTime::MAX,
+        },
         action: Action::Partition(PartitionShape::Isolate(Target::Random)),
         lasts: Some(MS(50).into()),
         max_down: None,
     };
     let config = WorldConfig {
-        network: NetworkConfig { links, fifo: seed.is_multiple_of(2), ..NetworkConfig::default() },
-        disk: DiskConfig { sync: MS(1).into(), ..DiskConfig::default() },
+        network: NetworkConfig {
+            links,
+            fifo: seed.is_multiple_of(2),
+            ..NetworkConfig::default()
+        },
+        disk: DiskConfig {
+            sync: MS(1).into(),
+            ..DiskConfig::default()
+        },
         faults: vec![partition],
         ..WorldConfig::new(Seed(seed), 4)
     };

@@ -14,7 +14,10 @@ const MS: fn(u64) -> SimDuration = SimDuration::from_ms;
 #[derive(Clone, Debug)]
 struct Source;
 
-const GAP: Latency = Latency::Exponential { min: SimDuration::ZERO, mean: SimDuration::from_us(1_250) };
+const GAP: Latency = Latency::Exponential {
+    min: SimDuration::ZERO,
+    mean: SimDuration::from_us(1_250),
+};
 
 impl Process for Source {
     type Config = ();
@@ -40,7 +43,13 @@ impl Process for Source {
         let gap = GAP.sample(&mut ctx.random());
         ctx.set_timer((), gap);
     }
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
@@ -65,17 +74,23 @@ impl Observer<Source> for Mean {
     }
 }
 
-/// Poisson arrivals with a constant service time: M/D/1, with a mean wait of rho / (2 (1 - rho)) service
-/// times. With rho = 0.8 and a service time of 1 ms the mean wait is 2 ms.
+/// Poisson arrivals with a constant service time: M/D/1, with a mean wait of rho / (2 (1 - rho))
+/// service times. With rho = 0.8 and a service time of 1 ms the mean wait is 2 ms.
 #[test]
 fn slow_node_wait_time_matches_md1_queue() {
     let slow = Fault {
         when: When::once(SimTime::ZERO),
-        action: Action::SlowNode { target: Target::Nodes(vec![NodeId(1)]), service_time: MS(1) },
+        action: Action::SlowNode {
+            target: Target::Nodes(vec![NodeId(1)]),
+            service_time: MS(1),
+        },
         lasts: Some(MS(10_000_000).into()),
         max_down: None,
     };
-    let world = WorldConfig { faults: vec![slow], ..WorldConfig::new(Seed(1), 2) };
+    let world = WorldConfig {
+        faults: vec![slow],
+        ..WorldConfig::new(Seed(1), 2)
+    };
     let network = world.network.links.latency.clone();
     assert_eq!(network.min_sample(), MS(1));
     let mut world: World<Source> = World::new(world, (), Vec::new());

@@ -1,5 +1,9 @@
 //! A temporary folder in which a test runs `atropos`, and the exit code and output of the command.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses a part of this module")]
+#![allow(
+    dead_code,
+    unreachable_pub,
+    reason = "each test file uses a part of this module"
+)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +17,11 @@ impl Folder {
     pub fn new(name: &str) -> Folder {
         // Tests of different modules may choose the same name.
         static COUNT: AtomicU32 = AtomicU32::new(0);
-        let name = format!("cli-{name}-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let name = format!(
+            "cli-{name}-{}-{}",
+            std::process::id(),
+            COUNT.fetch_add(1, Ordering::Relaxed)
+        );
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         fs::create_dir_all(path.join("scenarios/raft")).unwrap();
         Folder(path)
@@ -29,7 +37,9 @@ impl Folder {
 
     pub fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_atropos"));
-        command.current_dir(&self.0).args(arguments.split_whitespace());
+        command
+            .current_dir(&self.0)
+            .args(arguments.split_whitespace());
         command
     }
 
@@ -43,10 +53,21 @@ impl Folder {
         let mut names = Vec::new();
         let mut folders = vec![self.0.join(path)];
         while let Some(folder) = folders.pop() {
-            for entry in fs::read_dir(folder).into_iter().flatten().map(Result::unwrap) {
+            for entry in fs::read_dir(folder)
+                .into_iter()
+                .flatten()
+                .map(Result::unwrap)
+            {
                 match entry.file_type().unwrap().is_dir() {
                     true => folders.push(entry.path()),
-                    false => names.push(entry.path().strip_prefix(&self.0).unwrap().display().to_string()),
+                    false => names.push(
+                        entry
+                            .path()
+                            .strip_prefix(&self.0)
+                            .unwrap()
+                            .display()
+                            .to_string(),
+                    ),
                 }
             }
         }
@@ -72,7 +93,11 @@ pub struct Ended {
 impl Ended {
     pub fn new(output: Output) -> Ended {
         let text = |bytes| String::from_utf8(bytes).unwrap();
-        Ended { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+        Ended {
+            code: output.status.code(),
+            out: text(output.stdout),
+            err: text(output.stderr),
+        }
     }
 
     /// Asserts the exit code.
@@ -86,6 +111,9 @@ impl Ended {
     pub fn closing(&self) -> Vec<&str> {
         let lines: Vec<&str> = self.out.lines().collect();
         let closing = lines.rsplit(|line| line.is_empty()).next().unwrap();
-        closing.iter().map(|line| line.split_whitespace().next().unwrap()).collect()
+        closing
+            .iter()
+            .map(|line| line.split_whitespace().next().unwrap())
+            .collect()
     }
 }

@@ -1,5 +1,5 @@
-//! EDN values with Clojure's equality, and a parser for the output of `atropos export`. The parser is independent of
-//! the one in atropos, so that the tests do not share its bugs.
+//! EDN values with Clojure's equality, and a parser for the output of `atropos export`. The parser
+//! is independent of the one in atropos, so that the tests do not share its bugs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +47,11 @@ fn read(rest: &mut &str) -> Option<Edn> {
     if let Some(inside) = rest.strip_prefix("#{") {
         let values = items(inside, '}', rest);
         let set: BTreeSet<Edn> = values.iter().cloned().collect();
-        assert_eq!(set.len(), values.len(), "Clojure rejects duplicate elements in a set: {values:?}");
+        assert_eq!(
+            set.len(),
+            values.len(),
+            "Clojure rejects duplicate elements in a set: {values:?}"
+        );
         return Some(Edn::Set(set));
     }
     match rest.chars().next()? {
@@ -55,9 +59,15 @@ fn read(rest: &mut &str) -> Option<Edn> {
         '[' => Some(Edn::Vector(items(&rest[1..], ']', rest))),
         '{' => {
             let values = items(&rest[1..], '}', rest);
-            let pairs: BTreeMap<Edn, Edn> =
-                values.chunks(2).map(|pair| (pair[0].clone(), pair[1].clone())).collect();
-            assert_eq!(2 * pairs.len(), values.len(), "Clojure rejects duplicate keys in a map: {values:?}");
+            let pairs: BTreeMap<Edn, Edn> = values
+                .chunks(2)
+                .map(|pair| (pair[0].clone(), pair[1].clone()))
+                .collect();
+            assert_eq!(
+                2 * pairs.len(),
+                values.len(),
+                "Clojure rejects duplicate keys in a map: {values:?}"
+            );
             Some(Edn::Map(pairs))
         }
         '"' => {
@@ -68,7 +78,9 @@ fn read(rest: &mut &str) -> Option<Edn> {
             Some(Edn::Str(text))
         }
         _ => {
-            let end = rest.find(|c: char| c.is_whitespace() || ",[]{}\"".contains(c)).unwrap_or(rest.len());
+            let end = rest
+                .find(|c: char| c.is_whitespace() || ",[]{}\"".contains(c))
+                .unwrap_or(rest.len());
             let (token, after) = rest.split_at(end);
             *rest = after;
             Some(match token {
@@ -77,7 +89,11 @@ fn read(rest: &mut &str) -> Option<Edn> {
                 "false" => Edn::Bool(false),
                 _ => match token.strip_prefix(':') {
                     Some(name) => Edn::keyword(name),
-                    None => Edn::Int(token.parse().unwrap_or_else(|_| panic!("not a number: {token}"))),
+                    None => Edn::Int(
+                        token
+                            .parse()
+                            .unwrap_or_else(|_| panic!("not a number: {token}")),
+                    ),
                 },
             })
         }
@@ -91,6 +107,8 @@ fn items<'t>(inside: &'t str, close: char, rest: &mut &'t str) -> Vec<Edn> {
     while let Some(value) = read(&mut inside) {
         values.push(value);
     }
-    *rest = inside.strip_prefix(close).unwrap_or_else(|| panic!("expected {close}: {inside}"));
+    *rest = inside
+        .strip_prefix(close)
+        .unwrap_or_else(|| panic!("expected {close}: {inside}"));
     values
 }

@@ -6,7 +6,8 @@ use atropos::base::{Draw, RandomStream, RandomStreamId, Seed};
 use atropos::check::ModelName;
 use atropos::history::{Event, Function, History, Kind, Value};
 
-/// An object that follows its model, except that a FIFO queue sometimes returns elements out of order.
+/// An object that follows its model, except that a FIFO queue sometimes returns elements out of
+/// order.
 struct Object {
     model: ModelName,
     /// The value of a register, whether a mutex is locked, or the elements of a set or a queue.
@@ -15,7 +16,11 @@ struct Object {
 }
 
 fn elements(list: &Value) -> Vec<Value> {
-    if let Value::List(list) = list { list.to_vec() } else { Vec::new() }
+    if let Value::List(list) = list {
+        list.to_vec()
+    } else {
+        Vec::new()
+    }
 }
 
 impl Object {
@@ -50,7 +55,8 @@ impl Object {
             "dequeue" => {
                 let mut all = elements(&self.state);
                 if all.is_empty() {
-                    // Some clients report a dequeue from an empty queue as a failure, others return nil.
+                    // Some clients report a dequeue from an empty queue as a failure, others return
+                    // nil.
                     return (draws.below(12) == 0).then_some(Value::Nil);
                 }
                 let any = draws.below(all.len() as u64) as usize;
@@ -60,7 +66,13 @@ impl Object {
                 return Some(element);
             }
             "txn" => {
-                return Some(elements(input).iter().map(|step| self.step(step)).collect::<Vec<_>>().into());
+                return Some(
+                    elements(input)
+                        .iter()
+                        .map(|step| self.step(step))
+                        .collect::<Vec<_>>()
+                        .into(),
+                );
             }
             _ => unreachable!("no object has {f}"),
         }
@@ -68,7 +80,9 @@ impl Object {
     }
 
     fn step(&mut self, step: &Value) -> Value {
-        let [f, register, value] = &elements(step)[..] else { unreachable!("a step has three parts") };
+        let [f, register, value] = &elements(step)[..] else {
+            unreachable!("a step has three parts")
+        };
         if *f == "write".into() {
             self.registers.insert(register.clone(), value.clone());
             return step.clone();
@@ -90,7 +104,11 @@ pub(crate) struct HistoryGenerator {
 
 impl HistoryGenerator {
     pub(crate) fn value(self, number: u64) -> Value {
-        if self.texts { ["a", "b", "c", "d"][number as usize % 4].into() } else { Value::Int(number as i64) }
+        if self.texts {
+            ["a", "b", "c", "d"][number as usize % 4].into()
+        } else {
+            Value::Int(number as i64)
+        }
     }
 
     fn input(self, f: &str, draws: &mut RandomStream) -> Value {
@@ -106,7 +124,10 @@ impl HistoryGenerator {
                         _ => vec!["write".into(), register, self.value(draws.below(4))].into(),
                     }
                 };
-                (0..=draws.below(2)).map(|_| step(draws)).collect::<Vec<Value>>().into()
+                (0..=draws.below(2))
+                    .map(|_| step(draws))
+                    .collect::<Vec<Value>>()
+                    .into()
             }
             _ => Value::Nil,
         }
@@ -127,7 +148,11 @@ impl HistoryGenerator {
                 if let [f, register, _] = &elements(&steps[index])[..]
                     && *f == "read".into()
                 {
-                    let value = if draws.below(3) == 0 { Value::Nil } else { self.value(draws.below(4)) };
+                    let value = if draws.below(3) == 0 {
+                        Value::Nil
+                    } else {
+                        self.value(draws.below(4))
+                    };
                     steps[index] = vec![f.clone(), register.clone(), value].into();
                 }
                 steps.into()
@@ -145,9 +170,16 @@ impl HistoryGenerator {
             ModelName::Mutex => Value::Bool(false),
             _ => Value::from(Vec::new()),
         };
-        let mut object = Object { model: self.model, state, registers: BTreeMap::new() };
-        let (size, clients, responses_per_error) =
-            (4 + draws.below(10), 1 + draws.below(4), [4, 10, 1_000][draws.below(3) as usize]);
+        let mut object = Object {
+            model: self.model,
+            state,
+            registers: BTreeMap::new(),
+        };
+        let (size, clients, responses_per_error) = (
+            4 + draws.below(10),
+            1 + draws.below(4),
+            [4, 10, 1_000][draws.below(3) as usize],
+        );
         let mut processes: Vec<u64> = (0..clients).collect();
         let mut open: Vec<Option<(Event, bool)>> = vec![None; clients as usize];
         let (mut events, mut invoked) = (Vec::new(), 0);
@@ -158,28 +190,61 @@ impl HistoryGenerator {
                 None => {
                     let functions = self.model.list_operation_names();
                     // Jepsen's checkers support `drain`, but the models of Knossos do not.
-                    let functions = functions.iter().filter(|&&f| f != "drain").collect::<Vec<_>>();
+                    let functions = functions
+                        .iter()
+                        .filter(|&&f| f != "drain")
+                        .collect::<Vec<_>>();
                     let f = functions[draws.below(functions.len() as u64) as usize];
                     let (process, value) = (processes[client], self.input(f, draws));
                     let f = Function::parse(f);
-                    let event = Event { process, kind: Kind::Invoke, f, key: None, value, time: None };
+                    let event = Event {
+                        process,
+                        kind: Kind::Invoke,
+                        f,
+                        key: None,
+                        value,
+                        time: None,
+                    };
                     events.push(event.clone());
                     open[client] = Some((event, false));
                     invoked += 1;
                 }
                 Some((event, false)) if draws.below(12) > 0 => {
                     let response = object.execute(event.f.name(), &event.value, draws);
-                    let kind = if response.is_some() { Kind::Ok } else { Kind::Fail };
+                    let kind = if response.is_some() {
+                        Kind::Ok
+                    } else {
+                        Kind::Fail
+                    };
                     let wrong = draws.below(responses_per_error) == 0;
                     let correct = response.unwrap_or_else(|| "not possible".into());
-                    let value = if wrong { self.corrupt(event.f.name(), correct, draws) } else { correct };
-                    let kind = if wrong && draws.below(3) == 0 { Kind::Ok } else { kind };
-                    open[client] = Some((Event { kind, value, ..event }, true));
+                    let value = if wrong {
+                        self.corrupt(event.f.name(), correct, draws)
+                    } else {
+                        correct
+                    };
+                    let kind = if wrong && draws.below(3) == 0 {
+                        Kind::Ok
+                    } else {
+                        kind
+                    };
+                    open[client] = Some((
+                        Event {
+                            kind,
+                            value,
+                            ..event
+                        },
+                        true,
+                    ));
                 }
                 // The request or the response was lost.
                 Some((event, is_executed)) if !is_executed || draws.below(12) == 0 => {
                     processes[client] += clients;
-                    events.push(Event { kind: Kind::Info, value: "timeout".into(), ..event });
+                    events.push(Event {
+                        kind: Kind::Info,
+                        value: "timeout".into(),
+                        ..event
+                    });
                 }
                 Some((event, _)) => events.push(event),
             }
@@ -201,13 +266,27 @@ pub(crate) fn as_jepsen(history: &History) -> String {
     }
     let is_set = history.events.iter().any(|event| event.f == Function::Add);
     let mut lines = Vec::new();
-    for Event { process, kind, f, value, .. } in &history.events {
-        let set = if is_set && matches!(value, Value::List(_)) { "#" } else { "" };
+    for Event {
+        process,
+        kind,
+        f,
+        value,
+        ..
+    } in &history.events
+    {
+        let set = if is_set && matches!(value, Value::List(_)) {
+            "#"
+        } else {
+            ""
+        };
         let mut value = edn(value);
         if !set.is_empty() {
             value = value.replace('[', "{").replace(']', "}");
         }
-        lines.push(format!("{{:process {process} :type :{} :f :{f} :value {set}{value}}}", kind.name()));
+        lines.push(format!(
+            "{{:process {process} :type :{} :f :{f} :value {set}{value}}}",
+            kind.name()
+        ));
     }
     format!("[{}]", lines.join("\n "))
 }

@@ -24,7 +24,13 @@ for = "350ms"
 
 /// The histories of the seeds below `runs`.
 pub(crate) fn histories(runs: u64) -> impl Iterator<Item = History> {
-    let source = Source { path: "stale.toml", name: "stale".to_owned(), text: SCENARIO.as_bytes() };
-    let scenario = Reader::new(&registry::specs()).read(source).expect("a scenario");
+    let source = Source {
+        path: "stale.toml",
+        name: "stale".to_owned(),
+        text: SCENARIO.as_bytes(),
+    };
+    let scenario = Reader::new(&registry::specs())
+        .read(source)
+        .expect("a scenario");
     (0..runs).map(move |seed| registry::run(&scenario, Seed(seed), &mut ()).history)
 }

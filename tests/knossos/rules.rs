@@ -1,5 +1,6 @@
-//! The rules of Knossos, transcribed from its source (<https://github.com/jepsen-io/knossos>): the preprocessing of
-//! histories (`src/knossos/history.clj`), and the step function of each model (`src/knossos/model.clj`).
+//! The rules of Knossos, transcribed from its source (<https://github.com/jepsen-io/knossos>): the
+//! preprocessing of histories (`src/knossos/history.clj`), and the step function of each model
+//! (`src/knossos/model.clj`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,18 +26,29 @@ pub(crate) fn preprocess(history: &[Edn]) -> Result<Vec<Op>, String> {
     let mut open: BTreeMap<Edn, usize> = BTreeMap::new();
     for (index, event) in history.iter().enumerate() {
         let (process, value) = (event.get("process").clone(), event.get("value").clone());
-        let Edn::Keyword(kind) = event.get("type") else { return Err(format!("no :type in {event:?}")) };
-        let Edn::Keyword(f) = event.get("f") else { return Err(format!("no :f in {event:?}")) };
+        let Edn::Keyword(kind) = event.get("type") else {
+            return Err(format!("no :type in {event:?}"));
+        };
+        let Edn::Keyword(f) = event.get("f") else {
+            return Err(format!("no :f in {event:?}"));
+        };
         match kind.as_str() {
             "invoke" => {
                 if open.insert(process, ops.len()).is_some() {
                     return Err(format!("the process is already running: {event:?}"));
                 }
-                ops.push(Some(Op { f: f.clone(), value, call: index, ret: None }));
+                ops.push(Some(Op {
+                    f: f.clone(),
+                    value,
+                    call: index,
+                    ret: None,
+                }));
             }
             "info" => {}
             _ => {
-                let place = open.remove(&process).ok_or(format!("without a prior invocation: {event:?}"))?;
+                let place = open
+                    .remove(&process)
+                    .ok_or(format!("without a prior invocation: {event:?}"))?;
                 let op = ops[place].as_mut().expect("it was open");
                 if kind == "ok" {
                     (op.value, op.ret) = (value, Some(index));
@@ -80,15 +92,17 @@ impl Model {
                 nil_or(known).then(|| self.clone())
             }
             (Model::CasRegister(known), "cas") => {
-                let Edn::Vector(pair) = value else { panic!("a cas destructures {value:?}") };
+                let Edn::Vector(pair) = value else {
+                    panic!("a cas destructures {value:?}")
+                };
                 (pair[0] == *known).then(|| Model::CasRegister(pair[1].clone()))
             }
             (Model::Mutex(locked), "acquire") => (!locked).then_some(Model::Mutex(true)),
             (Model::Mutex(locked), "release") => locked.then_some(Model::Mutex(false)),
             (Model::MultiRegister(registers), "txn") => transact(registers.clone(), value),
-            (Model::Set(set), "add") => {
-                Some(Model::Set(set.iter().cloned().chain([value.clone()]).collect()))
-            }
+            (Model::Set(set), "add") => Some(Model::Set(
+                set.iter().cloned().chain([value.clone()]).collect(),
+            )),
             (Model::Set(set), "read") => (*value == Edn::Set(set.clone())).then(|| self.clone()),
             (Model::UnorderedQueue(pending), "enqueue") => {
                 let mut pending = [&pending[..], std::slice::from_ref(value)].concat();
@@ -97,11 +111,13 @@ impl Model {
             }
             (Model::UnorderedQueue(pending), "dequeue") => {
                 let place = pending.iter().position(|element| element == value)?;
-                Some(Model::UnorderedQueue([&pending[..place], &pending[place + 1..]].concat()))
+                Some(Model::UnorderedQueue(
+                    [&pending[..place], &pending[place + 1..]].concat(),
+                ))
             }
-            (Model::FifoQueue(pending), "enqueue") => {
-                Some(Model::FifoQueue([&pending[..], std::slice::from_ref(value)].concat()))
-            }
+            (Model::FifoQueue(pending), "enqueue") => Some(Model::FifoQueue(
+                [&pending[..], std::slice::from_ref(value)].concat(),
+            )),
             (Model::FifoQueue(pending), "dequeue") => {
                 (pending.first() == Some(value)).then(|| Model::FifoQueue(pending[1..].to_vec()))
             }
@@ -111,10 +127,16 @@ impl Model {
 }
 
 fn transact(mut registers: BTreeMap<Edn, Edn>, steps: &Edn) -> Option<Model> {
-    let Edn::Vector(steps) = steps else { panic!("a transaction is {steps:?}") };
+    let Edn::Vector(steps) = steps else {
+        panic!("a transaction is {steps:?}")
+    };
     for step in steps {
-        let Edn::Vector(step) = step else { panic!("a step is {step:?}") };
-        let [Edn::Keyword(f), key, value] = &step[..] else { panic!("a step destructures {step:?}") };
+        let Edn::Vector(step) = step else {
+            panic!("a step is {step:?}")
+        };
+        let [Edn::Keyword(f), key, value] = &step[..] else {
+            panic!("a step destructures {step:?}")
+        };
         match f.as_str() {
             "write" => drop(registers.insert(key.clone(), value.clone())),
             "read" if *value == Edn::Nil || value == registers.get(key).unwrap_or(&Edn::Nil) => {}
@@ -125,12 +147,16 @@ fn transact(mut registers: BTreeMap<Edn, Edn>, steps: &Edn) -> Option<Model> {
     Some(Model::MultiRegister(registers))
 }
 
-/// Whether `ops` are linearizable: some order is legal for `model` and respects real time. An exhaustive search that
-/// visits each configuration once. Operations without a return may take effect at any later time, or never.
+/// Whether `ops` are linearizable: some order is legal for `model` and respects real time. An
+/// exhaustive search that visits each configuration once. Operations without a return may take
+/// effect at any later time, or never.
 pub(crate) fn is_linearizable(model: &Model, ops: &[Op]) -> bool {
     assert!(ops.len() <= 128, "a bit for each operation");
-    let must =
-        ops.iter().enumerate().filter(|(_, op)| op.ret.is_some()).fold(0, |all, (i, _)| all | 1_u128 << i);
+    let must = ops
+        .iter()
+        .enumerate()
+        .filter(|(_, op)| op.ret.is_some())
+        .fold(0, |all, (i, _)| all | 1_u128 << i);
     let mut visited = BTreeSet::new();
     let mut open = vec![(0_u128, model.clone())];
     while let Some((done, model)) = open.pop() {
@@ -141,8 +167,14 @@ pub(crate) fn is_linearizable(model: &Model, ops: &[Op]) -> bool {
             continue;
         }
         let left = |place: &usize| done & 1 << place == 0;
-        let first_return = (0..ops.len()).filter(left).filter_map(|place| ops[place].ret).min();
-        for place in (0..ops.len()).filter(left).filter(|&place| Some(ops[place].call) < first_return) {
+        let first_return = (0..ops.len())
+            .filter(left)
+            .filter_map(|place| ops[place].ret)
+            .min();
+        for place in (0..ops.len())
+            .filter(left)
+            .filter(|&place| Some(ops[place].call) < first_return)
+        {
             let next = model.step(&ops[place].f, &ops[place].value);
             open.extend(next.map(|next| (done | 1 << place, next)));
         }

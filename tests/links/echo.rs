@@ -20,7 +20,13 @@ impl Process for Echo {
     fn start((): &(), _: Boot<Infallible>, _: &mut Context<Self>) -> Self {
         Echo
     }
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: u64, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: u64,
+        ctx: &mut Context<Self>,
+    ) {
         ctx.reply(client, id, request);
     }
     fn on_message(&mut self, _: NodeId, message: Infallible, _: &mut Context<Self>) {
@@ -57,7 +63,10 @@ impl Observer<Echo> for ResponseTimes {
 
 impl Poisson {
     fn schedule_next(&self, ctx: &mut ClientContext<Echo>) {
-        let gap = Latency::Exponential { min: SimDuration::ZERO, mean: self.gap };
+        let gap = Latency::Exponential {
+            min: SimDuration::ZERO,
+            mean: self.gap,
+        };
         let after = gap.sample(&mut ctx.random());
         ctx.set_timer(ClientTimer(0), after);
     }
@@ -81,7 +90,10 @@ fn check_md1_wait(requests: u64) {
         let (service, travel) = (US(100), MS(2));
         let gap = SimDuration::from_ns((service.as_ns() as f64 / load) as u64);
         let config = WorldConfig {
-            network: NetworkConfig { links: constant(2), ..NetworkConfig::default() },
+            network: NetworkConfig {
+                links: constant(2),
+                ..NetworkConfig::default()
+            },
             service_time: service,
             ..WorldConfig::new(Seed(1), 1)
         };
@@ -92,7 +104,12 @@ fn check_md1_wait(requests: u64) {
         let round = times.total_ns as f64 / times.responses as f64;
         let waited = round - (travel + travel + service).as_ns() as f64;
         let expected = load * service.as_ns() as f64 / (2.0 * (1.0 - load));
-        assert_near(&format!("wait in ns under load {load}"), waited, expected, 0.02);
+        assert_near(
+            &format!("wait in ns under load {load}"),
+            waited,
+            expected,
+            0.02,
+        );
     }
 }
 

@@ -40,7 +40,10 @@ fn assert_binomial(what: &str, count: u64, of: f64, p: f64) {
 /// Asserts that the relative error of `value` is below `share`.
 fn assert_near(what: &str, value: f64, asked: f64, share: f64) {
     println!("{what}: {value:.6}, asked {asked:.6}");
-    assert!((value / asked - 1.0).abs() < share, "{what}: {value}, not {asked}");
+    assert!(
+        (value / asked - 1.0).abs() < share,
+        "{what}: {value}, not {asked}"
+    );
 }
 
 /// Node 0 sends `count` packets to node 1, one every `gap`.
@@ -69,7 +72,11 @@ impl Payload for Packet {
     }
 
     fn corrupt(&self, word: u64) -> Option<Self> {
-        self.unchecked.then_some(Packet { garbled: true, drawn: word, ..*self })
+        self.unchecked.then_some(Packet {
+            garbled: true,
+            drawn: word,
+            ..*self
+        })
     }
 }
 
@@ -93,13 +100,27 @@ impl Process for Sender {
         if ctx.id() == NodeId(0) {
             ctx.set_timer((), stream.gap);
         }
-        Sender { stream: *stream, sent: 0 }
+        Sender {
+            stream: *stream,
+            sent: 0,
+        }
     }
 
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
-        let Stream { count, gap, size, unchecked } = self.stream;
+        let Stream {
+            count,
+            gap,
+            size,
+            unchecked,
+        } = self.stream;
         let drawn = ctx.random().next_u64();
-        let packet = Packet { number: self.sent, drawn, size, unchecked, garbled: false };
+        let packet = Packet {
+            number: self.sent,
+            drawn,
+            size,
+            unchecked,
+            garbled: false,
+        };
         ctx.send(NodeId(1), packet);
         self.sent += 1;
         if self.sent < count {
@@ -108,7 +129,13 @@ impl Process for Sender {
     }
 
     fn on_message(&mut self, _: NodeId, _: Packet, _: &mut Context<Self>) {}
-    fn on_request(&mut self, _: ClientId, _: RequestId, request: Infallible, _: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        _: ClientId,
+        _: RequestId,
+        request: Infallible,
+        _: &mut Context<Self>,
+    ) {
         match request {}
     }
     fn on_admin(&mut self, command: Infallible, _: &mut Context<Self>) {
@@ -139,24 +166,39 @@ impl Observer<Sender> for Notes {
 impl Notes {
     /// The numbers of the packets, in order of arrival.
     fn numbers(&self) -> Vec<u64> {
-        self.arrived.iter().map(|(_, packet)| packet.number).collect()
+        self.arrived
+            .iter()
+            .map(|(_, packet)| packet.number)
+            .collect()
     }
 
     /// The times of the losses for this reason.
     fn lost(&self, why: Loss) -> Vec<SimTime> {
-        self.lost.iter().filter(|(_, other)| *other == why).map(|(at, _)| *at).collect()
+        self.lost
+            .iter()
+            .filter(|(_, other)| *other == why)
+            .map(|(at, _)| *at)
+            .collect()
     }
 
     /// The number of packets that arrived directly before one that was sent earlier.
     fn overtakes(&self) -> usize {
-        self.numbers().windows(2).filter(|pair| pair[1] < pair[0]).count()
+        self.numbers()
+            .windows(2)
+            .filter(|pair| pair[1] < pair[0])
+            .count()
     }
 }
 
 impl Stream {
     /// `count` packets of 100 bytes, one every millisecond.
     const fn of(count: u64) -> Self {
-        Stream { count, gap: SimDuration::from_ms(1), size: 100, unchecked: false }
+        Stream {
+            count,
+            gap: SimDuration::from_ms(1),
+            size: 100,
+            unchecked: false,
+        }
     }
 
     /// The time at which packet `number` is sent.
@@ -166,11 +208,21 @@ impl Stream {
 
     /// Sends all packets over links with this configuration and these faults.
     fn over(self, links: LinkConfig, faults: Vec<Fault>) -> Notes {
-        self.through(NetworkConfig { links, ..NetworkConfig::default() }, faults)
+        self.through(
+            NetworkConfig {
+                links,
+                ..NetworkConfig::default()
+            },
+            faults,
+        )
     }
 
     fn through(self, network: NetworkConfig, faults: Vec<Fault>) -> Notes {
-        let config = WorldConfig { network, faults, ..WorldConfig::new(Seed(1), 2) };
+        let config = WorldConfig {
+            network,
+            faults,
+            ..WorldConfig::new(Seed(1), 2)
+        };
         let mut world: World<Sender> = World::new(config, self, Vec::new());
         let mut notes = Notes::default();
         let end = self.sent(self.count) + SimDuration::from_secs(3_600);
@@ -182,10 +234,18 @@ impl Stream {
 
 /// A fault that starts at `from` and has the duration `lasts`.
 fn fault(from: SimDuration, lasts: SimDuration, action: Action) -> Fault {
-    Fault { when: When::once(at(from)), action, lasts: Some(lasts.into()), max_down: None }
+    Fault {
+        when: When::once(at(from)),
+        action,
+        lasts: Some(lasts.into()),
+        max_down: None,
+    }
 }
 
 /// Links with a constant latency of `ms` milliseconds and no faults.
 fn constant(ms: u64) -> LinkConfig {
-    LinkConfig { latency: Latency::Constant(MS(ms)), ..LinkConfig::default() }
+    LinkConfig {
+        latency: Latency::Constant(MS(ms)),
+        ..LinkConfig::default()
+    }
 }

@@ -1,4 +1,5 @@
-//! The forms of replication and the faults in `scenarios/losses/`. Each form is a contestant, and each fault a file.
+//! The forms of replication and the faults in `scenarios/losses/`. Each form is a contestant, and
+//! each fault a file.
 
 use atropos::scenario::Scenario;
 
@@ -34,9 +35,15 @@ pub(crate) const FAULTS: [&str; 11] = [
 /// The scenarios of all forms with `fault`. `set` overrides values, as `--set` does.
 pub(crate) fn column(fault: &str, set: &[String]) -> Vec<Scenario> {
     let contestants = shipped::contestants(&format!("losses/{fault}"), set);
-    let names: Vec<&str> = contestants.iter().filter_map(|contestant| contestant.name.as_deref()).collect();
+    let names: Vec<&str> = contestants
+        .iter()
+        .filter_map(|contestant| contestant.name.as_deref())
+        .collect();
     assert_eq!(names, FORMS, "{fault}");
-    contestants.into_iter().map(|contestant| contestant.scenario).collect()
+    contestants
+        .into_iter()
+        .map(|contestant| contestant.scenario)
+        .collect()
 }
 
 /// The scenario of `form` with `fault`.

@@ -2,8 +2,10 @@
 //!
 //! A cell can have several expectations. The bounds follow from `scenarios/losses/`:
 //!
-//! - Supervisors replace a primary after a grace period of 3 s. Heartbeats and their checks have an interval of 200 ms.
-//! - After 1 s without a response, a primary drops a secondary or stops waiting for acknowledgements.
+//! - Supervisors replace a primary after a grace period of 3 s. Heartbeats and their checks have an
+//!   interval of 200 ms.
+//! - After 1 s without a response, a primary drops a secondary or stops waiting for
+//!   acknowledgements.
 //! - Faults last from 5 s to 12 s. Clients stop at 15 s.
 
 use Claim::{All, Between, PerMille, Zero};
@@ -18,7 +20,8 @@ pub(crate) enum Claim {
     Zero(&'static str),
     /// The column counts runs, and equals the number of all runs.
     All(&'static str),
-    /// The column counts runs: minimum and maximum per 1,000 runs. Checked only with at least `MIN_SEEDS` seeds.
+    /// The column counts runs: minimum and maximum per 1,000 runs. Checked only with at least
+    /// `MIN_SEEDS` seeds.
     PerMille(&'static str, u64, u64),
     /// Minimum and maximum of the column.
     Between(&'static str, u64, u64),
@@ -44,22 +47,43 @@ pub(crate) const COVERED: [&str; 8] = [
     "read_outage_ms_p50",
 ];
 
-const ASYNCHRONOUS: &[&str] = &["asynchronous-poll", "asynchronous-push", "asynchronous-reads-any"];
+const ASYNCHRONOUS: &[&str] = &[
+    "asynchronous-poll",
+    "asynchronous-push",
+    "asynchronous-reads-any",
+];
 const POLLING: &[&str] = &["asynchronous-poll", "asynchronous-reads-any"];
-const IN_SYNC: &[&str] = &["in-sync-fenced", "in-sync-reads-primary", "in-sync-reads-in-sync"];
-const NOT_IN_SYNC: &[&str] =
-    &["asynchronous-poll", "asynchronous-push", "semi-refuses", "semi-falls-back", "asynchronous-reads-any"];
+const IN_SYNC: &[&str] = &[
+    "in-sync-fenced",
+    "in-sync-reads-primary",
+    "in-sync-reads-in-sync",
+];
+const NOT_IN_SYNC: &[&str] = &[
+    "asynchronous-poll",
+    "asynchronous-push",
+    "semi-refuses",
+    "semi-falls-back",
+    "asynchronous-reads-any",
+];
 const SEMI: &[&str] = &["semi-refuses", "semi-falls-back"];
 const ALL: &[&str] = &FORMS;
 /// Secondaries answer reads.
 const READS_AT_SECONDARIES: &[&str] = &["in-sync-reads-in-sync", "asynchronous-reads-any"];
 /// The primary answers reads without confirming its epoch.
-const UNFENCED_READS_AT_PRIMARY: &[&str] =
-    &["asynchronous-poll", "asynchronous-push", "semi-falls-back", "in-sync-reads-primary"];
+const UNFENCED_READS_AT_PRIMARY: &[&str] = &[
+    "asynchronous-poll",
+    "asynchronous-push",
+    "semi-falls-back",
+    "in-sync-reads-primary",
+];
 const FENCED: &[&str] = &["semi-refuses", "in-sync-fenced"];
 
 /// The primary sends no heartbeat for longer than the grace period.
-const PRIMARY_UNREACHABLE: &[&str] = &["primary-crashes", "primary-crashes-after-losses", "primary-paused"];
+const PRIMARY_UNREACHABLE: &[&str] = &[
+    "primary-crashes",
+    "primary-crashes-after-losses",
+    "primary-paused",
+];
 /// The primary is replaced. Its successor has all acknowledged writes if the form guarantees that.
 const PRIMARY_REPLACED: &[&str] = &[
     "primary-crashes",
@@ -90,7 +114,11 @@ const LINEARIZABLE: &[Claim] = &[
     Zero("runs_stale"),
     Zero("runs_unread"),
 ];
-const NO_LOSS: &[Claim] = &[Zero("runs_with_loss"), Zero("runs_dirty"), Zero("runs_unread")];
+const NO_LOSS: &[Claim] = &[
+    Zero("runs_with_loss"),
+    Zero("runs_dirty"),
+    Zero("runs_unread"),
+];
 /// Split brain: both primaries acknowledge writes, and those of one are lost.
 const SPLIT_BRAIN: &[Claim] = &[
     Zero("linearizable"),
@@ -101,7 +129,11 @@ const SPLIT_BRAIN: &[Claim] = &[
 ];
 const NO_STALE_READS: &[Claim] = &[All("linearizable"), Zero("runs_stale")];
 const FAILOVER: &[Claim] = &[All("runs_with_failover"), All("convergent")];
-const UNAVAILABLE_FOR_GOOD: &[Claim] = &[Zero("runs_with_failover"), Zero("convergent"), All("runs_unread")];
+const UNAVAILABLE_FOR_GOOD: &[Claim] = &[
+    Zero("runs_with_failover"),
+    Zero("convergent"),
+    All("runs_unread"),
+];
 
 const fn expect(
     says: &'static str,
@@ -109,7 +141,12 @@ const fn expect(
     faults: &'static [&'static str],
     claims: &'static [Claim],
 ) -> Expectation {
-    Expectation { says, forms, faults, claims }
+    Expectation {
+        says,
+        forms,
+        faults,
+        claims,
+    }
 }
 
 /// Lost writes, dirty reads, stale reads and failovers.
@@ -120,7 +157,12 @@ const LOSSES: &[Expectation] = &[
         PRIMARY_KEPT,
         &[Zero("runs_with_failover"), All("convergent")],
     ),
-    expect("without supervisors the primary continues", ALL, PRIMARY_KEPT, NO_LOSS),
+    expect(
+        "without supervisors the primary continues",
+        ALL,
+        PRIMARY_KEPT,
+        NO_LOSS,
+    ),
     expect("linearizable", FENCED, PRIMARY_KEPT, LINEARIZABLE),
     expect(
         "without a failover unfenced reads are linearizable",
@@ -129,19 +171,37 @@ const LOSSES: &[Expectation] = &[
         LINEARIZABLE,
     ),
     expect("the primary is replaced", ALL, PRIMARY_REPLACED, FAILOVER),
-    // Asynchronous. The primary acknowledges about 60 writes/s, and the two secondaries poll independently. In about
-    // 10 % of the runs no write arrives between the later poll and the fault.
+    // Asynchronous. The primary acknowledges about 60 writes/s, and the two secondaries poll
+    // independently. In about 10 % of the runs no write arrives between the later poll and the
+    // fault.
     expect(
         "writes acknowledged since the last poll are lost",
         POLLING,
-        &["primary-crashes", "primary-paused", "primary-disk-lost", "two-disks-lost"],
-        &[PerMille("runs_with_loss", 800, 950), Between("lost_max", 1, 60), PerMille("runs_dirty", 0, 300)],
+        &[
+            "primary-crashes",
+            "primary-paused",
+            "primary-disk-lost",
+            "two-disks-lost",
+        ],
+        &[
+            PerMille("runs_with_loss", 800, 950),
+            Between("lost_max", 1, 60),
+            PerMille("runs_dirty", 0, 300),
+        ],
     ),
     expect(
         "clients that had read a lost write see an older value",
         &["asynchronous-poll"],
-        &["primary-crashes", "primary-paused", "primary-disk-lost", "two-disks-lost"],
-        &[PerMille("runs_stale", 600, 950), PerMille("linearizable", 50, 400)],
+        &[
+            "primary-crashes",
+            "primary-paused",
+            "primary-disk-lost",
+            "two-disks-lost",
+        ],
+        &[
+            PerMille("runs_stale", 600, 950),
+            PerMille("linearizable", 50, 400),
+        ],
     ),
     expect(
         "message loss increases the lag, and more acknowledged writes are lost",
@@ -167,8 +227,8 @@ const LOSSES: &[Expectation] = &[
             PerMille("linearizable", 0, 600),
         ],
     ),
-    // Acknowledged entries are already in flight to the secondaries. A write is lost only if its message is lost, or if
-    // the old primary still acknowledges writes during the failover.
+    // Acknowledged entries are already in flight to the secondaries. A write is lost only if its
+    // message is lost, or if the old primary still acknowledges writes during the failover.
     expect(
         "with push only writes in flight can be lost",
         &["asynchronous-push"],
@@ -235,7 +295,12 @@ const LOSSES: &[Expectation] = &[
         &["last-disk-lost"],
         LINEARIZABLE,
     ),
-    expect("a replica with all acknowledged writes becomes the primary", SEMI, &["last-disk-lost"], FAILOVER),
+    expect(
+        "a replica with all acknowledged writes becomes the primary",
+        SEMI,
+        &["last-disk-lost"],
+        FAILOVER,
+    ),
     expect(
         "writes acknowledged after the fall-back are lost",
         &["semi-falls-back"],
@@ -265,14 +330,44 @@ const LOSSES: &[Expectation] = &[
         "without a primary there are no wrong responses",
         SEMI,
         &["two-disks-lost"],
-        &[All("linearizable"), Zero("runs_with_loss"), Zero("runs_dirty"), Zero("runs_stale")],
+        &[
+            All("linearizable"),
+            Zero("runs_with_loss"),
+            Zero("runs_dirty"),
+            Zero("runs_stale"),
+        ],
     ),
     // In sync.
-    expect("linearizable despite the failover", &["in-sync-fenced"], PRIMARY_REPLACED, LINEARIZABLE),
-    expect("acknowledged writes survive with one in-sync replica", IN_SYNC, PRIMARY_REPLACED, NO_LOSS),
-    expect("acknowledged writes survive with one in-sync replica", IN_SYNC, DISKS_LOST, NO_LOSS),
-    expect("an in-sync replica becomes the primary", IN_SYNC, DISKS_LOST, FAILOVER),
-    expect("linearizable", &["in-sync-fenced"], DISKS_LOST, LINEARIZABLE),
+    expect(
+        "linearizable despite the failover",
+        &["in-sync-fenced"],
+        PRIMARY_REPLACED,
+        LINEARIZABLE,
+    ),
+    expect(
+        "acknowledged writes survive with one in-sync replica",
+        IN_SYNC,
+        PRIMARY_REPLACED,
+        NO_LOSS,
+    ),
+    expect(
+        "acknowledged writes survive with one in-sync replica",
+        IN_SYNC,
+        DISKS_LOST,
+        NO_LOSS,
+    ),
+    expect(
+        "an in-sync replica becomes the primary",
+        IN_SYNC,
+        DISKS_LOST,
+        FAILOVER,
+    ),
+    expect(
+        "linearizable",
+        &["in-sync-fenced"],
+        DISKS_LOST,
+        LINEARIZABLE,
+    ),
     expect(
         "a deposed primary serves stale reads",
         &["in-sync-reads-primary", "in-sync-reads-in-sync"],
@@ -283,8 +378,8 @@ const LOSSES: &[Expectation] = &[
             Between("behind_ms_max", 2_000, 7_100),
         ],
     ),
-    // The old primary receives the news of its successor before the next read. A new primary can answer reads before it
-    // knows which entries are committed.
+    // The old primary receives the news of its successor before the next read. A new primary can
+    // answer reads before it knows which entries are committed.
     expect(
         "a former primary learns of its successor before it serves reads",
         &["in-sync-reads-primary"],
@@ -314,27 +409,42 @@ const LOSSES: &[Expectation] = &[
         "the writes that only the last in-sync replica had are lost with its disk",
         IN_SYNC,
         &["last-disk-lost"],
-        &[All("runs_with_loss"), Between("lost_max", 100, 250), All("runs_dirty")],
+        &[
+            All("runs_with_loss"),
+            Between("lost_max", 100, 250),
+            All("runs_dirty"),
+        ],
     ),
     // Reads from secondaries.
     expect(
         "replicas that wrongly believe they are in sync serve stale reads",
         &["in-sync-reads-in-sync"],
         ALL_FAULTS,
-        &[PerMille("linearizable", 0, 700), PerMille("runs_stale", 300, 1_000)],
+        &[
+            PerMille("linearizable", 0, 700),
+            PerMille("runs_stale", 300, 1_000),
+        ],
     ),
     expect(
         "lagging replicas serve stale reads, even without faults",
         &["asynchronous-reads-any"],
         ALL_FAULTS,
-        &[PerMille("linearizable", 0, 10), PerMille("runs_stale", 990, 1_000)],
+        &[
+            PerMille("linearizable", 0, 10),
+            PerMille("runs_stale", 990, 1_000),
+        ],
     ),
 ];
 
-/// The longest time without a completed write, and without a completed read. A failover takes about the grace period
-/// and one check of the supervisors.
+/// The longest time without a completed write, and without a completed read. A failover takes about
+/// the grace period and one check of the supervisors.
 const OUTAGES: &[Expectation] = &[
-    expect("no faults", ALL, &["none"], &[WRITES_CONTINUE, READS_CONTINUE]),
+    expect(
+        "no faults",
+        ALL,
+        &["none"],
+        &[WRITES_CONTINUE, READS_CONTINUE],
+    ),
     expect(
         "the primary continues",
         NOT_IN_SYNC,
@@ -345,7 +455,10 @@ const OUTAGES: &[Expectation] = &[
         "without supervisors the primary cannot drop a crashed secondary",
         IN_SYNC,
         &["supervisors-lost"],
-        &[Between("write_outage_ms_p50", 3_900, 4_200), Between("write_outage_ms_max", 3_900, 4_500)],
+        &[
+            Between("write_outage_ms_p50", 3_900, 4_200),
+            Between("write_outage_ms_max", 3_900, 4_500),
+        ],
     ),
     expect(
         "fenced reads wait for the same replicas as writes",
@@ -375,7 +488,10 @@ const OUTAGES: &[Expectation] = &[
         "writes wait for the grace period and one check of the supervisors",
         ALL,
         PRIMARY_UNREACHABLE,
-        &[WRITES_AFTER_FAILOVER, Between("write_outage_ms_max", 2_700, 5_000)],
+        &[
+            WRITES_AFTER_FAILOVER,
+            Between("write_outage_ms_max", 2_700, 5_000),
+        ],
     ),
     expect(
         "reads at the primary wait for the failover",
@@ -383,8 +499,18 @@ const OUTAGES: &[Expectation] = &[
         PRIMARY_UNREACHABLE,
         &[READS_AFTER_FAILOVER],
     ),
-    expect("fenced reads wait for the failover", FENCED, PRIMARY_UNREACHABLE, &[READS_AFTER_FAILOVER]),
-    expect("secondaries answer reads", READS_AT_SECONDARIES, PRIMARY_UNREACHABLE, &[READS_CONTINUE]),
+    expect(
+        "fenced reads wait for the failover",
+        FENCED,
+        PRIMARY_UNREACHABLE,
+        &[READS_AFTER_FAILOVER],
+    ),
+    expect(
+        "secondaries answer reads",
+        READS_AT_SECONDARIES,
+        PRIMARY_UNREACHABLE,
+        &[READS_CONTINUE],
+    ),
     expect(
         "writes wait until the primary is replaced",
         &["semi-refuses"],
@@ -419,7 +545,10 @@ const OUTAGES: &[Expectation] = &[
         "the failover is short, because the old primary still responds",
         ALL,
         &["primary-clock-stops"],
-        &[Between("write_outage_ms_p50", 0, 600), Between("read_outage_ms_p50", 0, 600)],
+        &[
+            Between("write_outage_ms_p50", 0, 600),
+            Between("read_outage_ms_p50", 0, 600),
+        ],
     ),
     // A restarted primary reports the loss of its disk.
     expect(
@@ -440,12 +569,32 @@ const OUTAGES: &[Expectation] = &[
         &["primary-disk-lost"],
         &[SHORT_READ_OUTAGE],
     ),
-    expect("secondaries answer reads", READS_AT_SECONDARIES, &["primary-disk-lost"], &[READS_CONTINUE]),
-    expect("the third replica becomes the primary", ASYNCHRONOUS, &["two-disks-lost"], &[SHORT_WRITE_OUTAGE]),
-    expect("the third replica becomes the primary", IN_SYNC, &["two-disks-lost"], &[SHORT_WRITE_OUTAGE]),
+    expect(
+        "secondaries answer reads",
+        READS_AT_SECONDARIES,
+        &["primary-disk-lost"],
+        &[READS_CONTINUE],
+    ),
+    expect(
+        "the third replica becomes the primary",
+        ASYNCHRONOUS,
+        &["two-disks-lost"],
+        &[SHORT_WRITE_OUTAGE],
+    ),
+    expect(
+        "the third replica becomes the primary",
+        IN_SYNC,
+        &["two-disks-lost"],
+        &[SHORT_WRITE_OUTAGE],
+    ),
     expect(
         "reads wait for the third replica",
-        &["asynchronous-poll", "asynchronous-push", "in-sync-fenced", "in-sync-reads-primary"],
+        &[
+            "asynchronous-poll",
+            "asynchronous-push",
+            "in-sync-fenced",
+            "in-sync-reads-primary",
+        ],
         &["two-disks-lost"],
         &[SHORT_READ_OUTAGE],
     ),
@@ -459,31 +608,46 @@ const OUTAGES: &[Expectation] = &[
         "no responses after the loss of all acknowledging replicas",
         SEMI,
         &["two-disks-lost"],
-        &[Between("write_outage_ms_p50", 9_800, 10_100), Between("read_outage_ms_p50", 9_800, 10_100)],
+        &[
+            Between("write_outage_ms_p50", 9_800, 10_100),
+            Between("read_outage_ms_p50", 9_800, 10_100),
+        ],
     ),
     expect(
         "no responses after the loss of the last in-sync replica",
         IN_SYNC,
         &["last-disk-lost"],
-        &[Between("write_outage_ms_p50", 7_800, 8_100), Between("read_outage_ms_p50", 7_800, 8_100)],
+        &[
+            Between("write_outage_ms_p50", 7_800, 8_100),
+            Between("read_outage_ms_p50", 7_800, 8_100),
+        ],
     ),
     expect(
         "an outdated replica becomes the primary as soon as it restarts",
         &["asynchronous-poll", "asynchronous-push", "semi-falls-back"],
         &["last-disk-lost"],
-        &[Between("write_outage_ms_p50", 1_000, 1_600), Between("read_outage_ms_p50", 1_000, 1_600)],
+        &[
+            Between("write_outage_ms_p50", 1_000, 1_600),
+            Between("read_outage_ms_p50", 1_000, 1_600),
+        ],
     ),
     expect(
         "an outdated replica serves reads as soon as it restarts",
         &["asynchronous-reads-any"],
         &["last-disk-lost"],
-        &[Between("write_outage_ms_p50", 1_000, 1_600), Between("read_outage_ms_p50", 400, 1_000)],
+        &[
+            Between("write_outage_ms_p50", 1_000, 1_600),
+            Between("read_outage_ms_p50", 400, 1_000),
+        ],
     ),
     expect(
         "the primary rejects writes without enough secondaries",
         &["semi-refuses"],
         &["last-disk-lost"],
-        &[Between("write_outage_ms_p50", 4_000, 4_800), Between("read_outage_ms_p50", 4_000, 4_800)],
+        &[
+            Between("write_outage_ms_p50", 4_000, 4_800),
+            Between("read_outage_ms_p50", 4_000, 4_800),
+        ],
     ),
 ];
 

@@ -1,14 +1,18 @@
-//! Data loss of each form of primary-secondary replication under each fault. By default each cell of the
-//! table runs with a few seeds. This command runs 1,000 seeds of each cell:
+//! Data loss of each form of primary-secondary replication under each fault. By default each cell
+//! of the table runs with a few seeds. This command runs 1,000 seeds of each cell:
 //!
 //! ```sh
 //! cargo test --release --test losses -- --ignored
 //! ```
 //!
-//! It takes 20 minutes of CPU time and compares the results with `results/reference/primary-secondary.csv`.
-//! `ATROPOS_BLESS=1` writes that file instead. `scenarios/losses/` contains the forms and faults, with the
-//! expectations for single runs. `expected.rs` contains the expectations for each cell.
-#![expect(clippy::disallowed_methods, reason = "the environment says whether to bless")]
+//! It takes 20 minutes of CPU time and compares the results with
+//! `results/reference/primary-secondary.csv`. `ATROPOS_BLESS=1` writes that file instead.
+//! `scenarios/losses/` contains the forms and faults, with the expectations for single runs.
+//! `expected.rs` contains the expectations for each cell.
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the environment says whether to bless"
+)]
 
 mod cells;
 mod expected;
@@ -38,15 +42,26 @@ fn table() -> PathBuf {
 /// The rows of the committed table.
 fn recorded() -> Vec<Row> {
     let table = fs::read_to_string(table()).unwrap();
-    table.strip_prefix(&header()).unwrap().lines().map(Row::parse).collect()
+    table
+        .strip_prefix(&header())
+        .unwrap()
+        .lines()
+        .map(Row::parse)
+        .collect()
 }
 
 /// Runs `seeds` seeds of every cell.
 fn rows(seeds: u64) -> Vec<Row> {
     let columns = FAULTS.map(|fault| (fault, column(fault, &[])));
-    let row = |place: usize| columns.iter().map(move |(fault, column)| (place, *fault, &column[place]));
+    let row = |place: usize| {
+        columns
+            .iter()
+            .map(move |(fault, column)| (place, *fault, &column[place]))
+    };
     let cells = (0..FORMS.len()).flat_map(row);
-    cells.map(|(place, fault, scenario)| Row::of(FORMS[place], fault, scenario, seeds)).collect()
+    cells
+        .map(|(place, fault, scenario)| Row::of(FORMS[place], fault, scenario, seeds))
+        .collect()
 }
 
 /// Describes the expectations that `rows` do not meet.
@@ -57,7 +72,11 @@ fn unmet_expectations(rows: &[Row]) -> Vec<String> {
             let broken = expectation.claims.iter().filter(|claim| !claim.holds(row));
             unmet.extend(broken.map(|claim| {
                 let Row { form, fault, .. } = row;
-                format!("{form} × {fault}: {claim:?}, for “{}”\n  {}", expectation.says, row.line())
+                format!(
+                    "{form} × {fault}: {claim:?}, for “{}”\n  {}",
+                    expectation.says,
+                    row.line()
+                )
             }));
         }
     }
@@ -77,20 +96,32 @@ fn sometimes_conditions_occur_within_10_seeds() {
     for scenario in FAULTS.iter().flat_map(|fault| column(fault, &[])) {
         let seen = |seed| {
             let outcome = registry::run(&scenario, Seed(seed), &mut ());
-            RunResults::new(&scenario, &outcome, &[]).sometimes.iter().all(|sight| sight.seen)
+            RunResults::new(&scenario, &outcome, &[])
+                .sometimes
+                .iter()
+                .all(|sight| sight.seen)
         };
-        assert!(scenario.sometimes.is_empty() || (0..SOON).any(seen), "{}", scenario.name);
+        assert!(
+            scenario.sometimes.is_empty() || (0..SOON).any(seen),
+            "{}",
+            scenario.name
+        );
     }
 }
 
-/// A primary appointed without supervisors loses the writes that the old primary acknowledges in the
-/// meantime.
+/// A primary appointed without supervisors loses the writes that the old primary acknowledges in
+/// the meantime.
 #[test]
 fn forced_failover_loses_acknowledged_writes() {
     let scenario = shipped::scenario("losses/forced-failover", &[]);
     for seed in 0..FEW_SEEDS {
         let outcome = registry::run(&scenario, Seed(seed), &mut ());
-        assert_eq!(RunResults::new(&scenario, &outcome, &[]).expected, Some(true), "{:?}", outcome.checks);
+        assert_eq!(
+            RunResults::new(&scenario, &outcome, &[]).expected,
+            Some(true),
+            "{:?}",
+            outcome.checks
+        );
     }
 }
 
@@ -98,7 +129,9 @@ fn forced_failover_loses_acknowledged_writes() {
 #[test]
 fn committed_table_meets_the_expectations() {
     let rows = recorded();
-    let cells = FORMS.iter().flat_map(|form| FAULTS.iter().map(move |fault| (*form, *fault)));
+    let cells = FORMS
+        .iter()
+        .flat_map(|form| FAULTS.iter().map(move |fault| (*form, *fault)));
     assert!(rows.iter().map(|row| (&*row.form, &*row.fault)).eq(cells));
     assert!(rows.iter().all(|row| row.number("seeds") == SEEDS));
     let found = unmet_expectations(&rows);
@@ -128,18 +161,36 @@ fn unfenced_reads_violate_the_expectations() {
     ];
     let scenario = scenario(form, fault, &set.map(str::to_owned));
     let found = unmet_expectations(&[Row::of(form, fault, &scenario, FEW_SEEDS)]);
-    assert!(found.iter().any(|message| message.contains("All(\"linearizable\")")), "{found:?}");
-    assert!(found.iter().any(|message| message.contains("Zero(\"runs_stale\")")), "{found:?}");
+    assert!(
+        found
+            .iter()
+            .any(|message| message.contains("All(\"linearizable\")")),
+        "{found:?}"
+    );
+    assert!(
+        found
+            .iter()
+            .any(|message| message.contains("Zero(\"runs_stale\")")),
+        "{found:?}"
+    );
 }
 
-/// Clients stop at 15 s and pause for 1 s, so lagging replicas catch up. Then each key is read once.
+/// Clients stop at 15 s and pause for 1 s, so lagging replicas catch up. Then each key is read
+/// once.
 #[test]
 fn clients_pause_before_the_final_reads() {
     let history = registry::run(&scenario(FORMS[0], "none", &[]), Seed(1), &mut ()).history;
     let at = |secs: u64| Some(SimTime::from_ns(secs * 1_000_000_000));
-    let invoked = history.events.iter().filter(|event| event.kind == Kind::Invoke && event.time >= at(15));
+    let invoked = history
+        .events
+        .iter()
+        .filter(|event| event.kind == Kind::Invoke && event.time >= at(15));
     let reads: Vec<_> = invoked.collect();
-    assert!(reads.iter().all(|event| event.time >= at(16) && event.f == Function::Read));
+    assert!(
+        reads
+            .iter()
+            .all(|event| event.time >= at(16) && event.f == Function::Read)
+    );
     assert_eq!(reads.len(), 500);
 }
 
@@ -152,21 +203,32 @@ fn every_cell_has_expectations() {
             let claims: Vec<_> = of_it.flat_map(|expectation| expectation.claims).collect();
             for column in COVERED {
                 let is_claimed = claims.iter().any(|claim| claim.column() == column);
-                assert!(is_claimed, "{form} × {fault}: nothing is expected of {column}");
+                assert!(
+                    is_claimed,
+                    "{form} × {fault}: nothing is expected of {column}"
+                );
             }
         }
     }
     for expectation in expected::all() {
         assert!(expectation.forms.iter().all(|form| FORMS.contains(form)));
-        assert!(expectation.faults.iter().all(|fault| FAULTS.contains(fault)));
+        assert!(
+            expectation
+                .faults
+                .iter()
+                .all(|fault| FAULTS.contains(fault))
+        );
     }
 }
 
 #[test]
-#[ignore = "twenty minutes: 1,000 seeds of each cell, compared with results/reference/primary-secondary.csv"]
+#[ignore = "twenty minutes: 1,000 seeds of each cell, compared with \
+     results/reference/primary-secondary.csv"]
 fn committed_table_is_reproducible_with_1000_seeds() {
     let rows = rows(SEEDS);
-    let text: String = std::iter::once(header()).chain(rows.iter().map(Row::line)).collect();
+    let text: String = std::iter::once(header())
+        .chain(rows.iter().map(Row::line))
+        .collect();
     if std::env::var_os("ATROPOS_BLESS").is_some() {
         fs::write(table(), &text).unwrap();
     }

@@ -10,7 +10,8 @@ use atropos::run::{LINEARIZABILITY, MeasurementResult, Outcome};
 use atropos::scenario::Scenario;
 use atropos::sweep::{count_available_threads, in_order};
 
-/// The columns after form and fault. `runs_…` count runs out of `seeds`; `…_ms` are milliseconds, rounded down.
+/// The columns after form and fault. `runs_…` count runs out of `seeds`; `…_ms` are milliseconds,
+/// rounded down.
 pub(crate) const COLUMNS: [&str; 22] = [
     "seeds",
     "linearizable",
@@ -78,7 +79,11 @@ impl Run {
     fn of(scenario: &Scenario, seed: Seed) -> Run {
         let outcome = registry::run(scenario, seed, &mut ());
         let is_valid = |name| {
-            let check = outcome.checks.iter().find(|check| check.name == name).unwrap();
+            let check = outcome
+                .checks
+                .iter()
+                .find(|check| check.name == name)
+                .unwrap();
             assert_ne!(check.verdict, Verdict::Unknown, "seed {seed}: {check:?}");
             check.verdict == Verdict::Valid
         };
@@ -86,7 +91,8 @@ impl Run {
             ConsistencyPromise::Durability.find_check_name(),
             ConsistencyPromise::Convergence.find_check_name(),
         );
-        // Client-visible consistency depends on the form. The protocol's invariants hold in every form.
+        // Client-visible consistency depends on the form. The protocol's invariants hold in every
+        // form.
         for check in &outcome.checks {
             let is_of_clients = [LINEARIZABILITY, durability, convergence].contains(&check.name);
             assert!(
@@ -97,7 +103,11 @@ impl Run {
         }
         let expected = RunResults::new(scenario, &outcome, &[]).expected;
         let is_as_expected = expected.unwrap_or(outcome.verdict == Verdict::Valid);
-        assert!(is_as_expected, "{} seed {seed}: {:?}", scenario.name, outcome.checks);
+        assert!(
+            is_as_expected,
+            "{} seed {seed}: {:?}",
+            scenario.name, outcome.checks
+        );
         let losses = measured_value(&outcome.measures.durability, &outcome);
         let staleness = measured_value(&outcome.measures.staleness, &outcome);
         let outage = measured_value(&outcome.measures.outage, &outcome);
@@ -142,7 +152,11 @@ impl Row {
         // The number of runs with at least one, the total, and the maximum in one run.
         let occurrences = |number: &dyn Fn(&Run) -> u64| {
             let total = runs.iter().map(number).sum::<u64>();
-            [count(&|run| number(run) > 0), total, runs.iter().map(number).max().unwrap_or(0)]
+            [
+                count(&|run| number(run) > 0),
+                total,
+                runs.iter().map(number).max().unwrap_or(0),
+            ]
         };
         let [runs_with_loss, lost, lost_max] = occurrences(&|run| run.lost);
         let [runs_unread, unread, _] = occurrences(&|run| run.unread);
@@ -175,16 +189,29 @@ impl Row {
             reads_p99,
             reads_max,
         ];
-        Row { form: form.to_owned(), fault: fault.to_owned(), numbers }
+        Row {
+            form: form.to_owned(),
+            fault: fault.to_owned(),
+            numbers,
+        }
     }
 
     /// Parses a line of the table.
     pub(crate) fn parse(line: &str) -> Row {
         let fields: Vec<&str> = line.split(',').collect();
-        let [form, fault, numbers @ ..] = &fields[..] else { panic!("{line}") };
-        let numbers: Vec<u64> = numbers.iter().map(|number| number.parse().unwrap()).collect();
+        let [form, fault, numbers @ ..] = &fields[..] else {
+            panic!("{line}")
+        };
+        let numbers: Vec<u64> = numbers
+            .iter()
+            .map(|number| number.parse().unwrap())
+            .collect();
         let numbers = numbers.try_into().unwrap_or_else(|_| panic!("{line}"));
-        Row { form: (*form).to_owned(), fault: (*fault).to_owned(), numbers }
+        Row {
+            form: (*form).to_owned(),
+            fault: (*fault).to_owned(),
+            numbers,
+        }
     }
 
     /// Formats the row as a line of the table.

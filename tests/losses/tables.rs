@@ -4,7 +4,10 @@ use super::cells::{FAULTS, FORMS};
 use super::row::Row;
 
 /// Markers before and after the generated tables.
-const MARKERS: [&str; 2] = ["<!-- made by tests/losses from the table -->\n", "<!-- up to here -->\n"];
+const MARKERS: [&str; 2] = [
+    "<!-- made by tests/losses from the table -->\n",
+    "<!-- up to here -->\n",
+];
 
 /// Formats the text of a cell.
 type FormatCell = fn(&Row) -> String;
@@ -12,11 +15,17 @@ type FormatCell = fn(&Row) -> String;
 /// The tables, each with its heading.
 fn tables(rows: &[Row]) -> String {
     let mut text = String::new();
-    let tables: [(&str, FormatCell); 4] =
-        [("Lost writes", lost), ("Dirty reads", dirty), ("Stale reads", stale), ("Outages", outages)];
+    let tables: [(&str, FormatCell); 4] = [
+        ("Lost writes", lost),
+        ("Dirty reads", dirty),
+        ("Stale reads", stale),
+        ("Outages", outages),
+    ];
     for (heading, format_cell) in tables {
         text += &format!("\n### {heading}\n\n| variant |");
-        FAULTS.iter().for_each(|fault| text += &format!(" {fault} |"));
+        FAULTS
+            .iter()
+            .for_each(|fault| text += &format!(" {fault} |"));
         text += &format!("\n| --- |{}\n", " --- |".repeat(FAULTS.len()));
         for form in FORMS {
             text += &format!("| `{form}` |");
@@ -32,8 +41,12 @@ fn tables(rows: &[Row]) -> String {
 
 /// `page` with up-to-date tables.
 pub(crate) fn page(page: &str, rows: &[Row]) -> String {
-    let (before, rest) = page.split_once(MARKERS[0]).expect("the page has the first marker");
-    let (_, after) = rest.split_once(MARKERS[1]).expect("the page has the second marker");
+    let (before, rest) = page
+        .split_once(MARKERS[0])
+        .expect("the page has the first marker");
+    let (_, after) = rest
+        .split_once(MARKERS[1])
+        .expect("the page has the second marker");
     [before, MARKERS[0], &tables(rows), MARKERS[1], after].concat()
 }
 
@@ -48,10 +61,18 @@ fn runs(row: &Row, column: &str) -> String {
 fn lost(row: &Row) -> String {
     let lost = match row.number("runs_with_loss") {
         0 => "nothing".to_owned(),
-        _ => format!("**{}**, up to {}", runs(row, "runs_with_loss"), row.number("lost_max")),
+        _ => format!(
+            "**{}**, up to {}",
+            runs(row, "runs_with_loss"),
+            row.number("lost_max")
+        ),
     };
     let is_unavailable = row.number("runs_unread") == row.number("seeds");
-    if is_unavailable { format!("{lost}; **permanently unavailable**") } else { lost }
+    if is_unavailable {
+        format!("{lost}; **permanently unavailable**")
+    } else {
+        lost
+    }
 }
 
 fn dirty(row: &Row) -> String {
@@ -64,7 +85,11 @@ fn dirty(row: &Row) -> String {
 fn stale(row: &Row) -> String {
     match row.number("runs_stale") {
         0 => "none".to_owned(),
-        _ => format!("{}, up to {}", runs(row, "runs_stale"), duration(row.number("behind_ms_max"))),
+        _ => format!(
+            "{}, up to {}",
+            runs(row, "runs_stale"),
+            duration(row.number("behind_ms_max"))
+        ),
     }
 }
 

@@ -123,7 +123,10 @@ fn mutate(bytes: &mut Vec<u8>, texts: &[&str], draws: &mut RandomStream) {
 
 /// Swaps two lines, so that headers and keys appear in any order.
 fn swap_lines(bytes: &mut Vec<u8>, draws: &mut RandomStream) {
-    let mut lines: Vec<Vec<u8>> = bytes.split(|&byte| byte == b'\n').map(<[u8]>::to_vec).collect();
+    let mut lines: Vec<Vec<u8>> = bytes
+        .split(|&byte| byte == b'\n')
+        .map(<[u8]>::to_vec)
+        .collect();
     let count = lines.len() as u64;
     lines.swap(draws.below(count) as usize, draws.below(count) as usize);
     *bytes = lines.join(&b'\n');
@@ -131,19 +134,25 @@ fn swap_lines(bytes: &mut Vec<u8>, draws: &mut RandomStream) {
 
 /// Replaces the value after a random `=` or `:` with `token`.
 fn replace_value(bytes: &mut Vec<u8>, token: &str, draws: &mut RandomStream) {
-    let separators: Vec<usize> = (0..bytes.len()).filter(|&at| matches!(bytes[at], b'=' | b':')).collect();
+    let separators: Vec<usize> = (0..bytes.len())
+        .filter(|&at| matches!(bytes[at], b'=' | b':'))
+        .collect();
     if separators.is_empty() {
         return;
     }
     let from = separators[draws.below(separators.len() as u64) as usize] + 1;
-    let length = bytes[from..].iter().position(|byte| matches!(byte, b'\n' | b',' | b'}'));
+    let length = bytes[from..]
+        .iter()
+        .position(|byte| matches!(byte, b'\n' | b',' | b'}'));
     let to = from + length.unwrap_or(bytes.len() - from);
     drop(bytes.splice(from..to, token.bytes()));
 }
 
 /// Replaces a random digit.
 fn replace_digit(bytes: &mut [u8], draws: &mut RandomStream) {
-    let digits: Vec<usize> = (0..bytes.len()).filter(|&at| bytes[at].is_ascii_digit()).collect();
+    let digits: Vec<usize> = (0..bytes.len())
+        .filter(|&at| bytes[at].is_ascii_digit())
+        .collect();
     if !digits.is_empty() {
         bytes[digits[draws.below(digits.len() as u64) as usize]] = b'0' + draws.below(10) as u8;
     }

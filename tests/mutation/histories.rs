@@ -1,9 +1,11 @@
-//! Damaged histories in every format: the parser reports an error with its position, or the history is
-//! checked and survives a write and read.
+//! Damaged histories in every format: the parser reports an error with its position, or the history
+//! is checked and survives a write and read.
 
 use atropos::base::{Draw, RandomStream, RandomStreamId, Seed};
 use atropos::check::{Budget, ModelName, Register, check};
-use atropos::history::{Format, History, HistoryError, ReadOptions, Value, read, write_edn, write_jsonl};
+use atropos::history::{
+    Format, History, HistoryError, ReadOptions, Value, read, write_edn, write_jsonl,
+};
 use atropos::registry;
 use atropos::scenario::{Reader, Source};
 
@@ -25,8 +27,14 @@ const HISTORIES: [&str; 8] = [
 fn recorded() -> String {
     let text = "protocol = \"raft\"\nnodes = 3\nduration = \"900ms\"\nclients.keys = 2\n\
         [[faults]]\nkind = \"partition\"\nisolate = \"leader\"\nat = \"500ms\"\n";
-    let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
-    let scenario = Reader::new(&registry::specs()).read(source).expect("a scenario");
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
+    let scenario = Reader::new(&registry::specs())
+        .read(source)
+        .expect("a scenario");
     let mut history = registry::run(&scenario, Seed(1), &mut ()).history;
     history.events.truncate(40);
     String::from_utf8(written(&history, Format::Jsonl)).expect("text")
@@ -52,11 +60,19 @@ fn damaged_histories(count: u64) -> u64 {
         let text = damage(pick(&files, &mut draws), &files, 1, &mut draws);
         // Usually detect the format. Otherwise choose a random one, which may be wrong.
         let format = (draws.below(8) == 0).then(|| Format::ALL[draws.below(5) as usize]);
-        let options = ReadOptions { independent: draws.below(8) == 0 };
+        let options = ReadOptions {
+            independent: draws.below(8) == 0,
+        };
         if let Err(error) = read(&text, format, options).and_then(|history| examine(&history)) {
             rejected += 1;
-            assert!(error.line <= text.iter().filter(|&&byte| byte == b'\n').count() + 1, "{error:?}");
-            assert!(error.column.is_none_or(|column| column <= text.len() + 1), "{error:?}");
+            assert!(
+                error.line <= text.iter().filter(|&&byte| byte == b'\n').count() + 1,
+                "{error:?}"
+            );
+            assert!(
+                error.column.is_none_or(|column| column <= text.len() + 1),
+                "{error:?}"
+            );
             assert!(!error.message.is_empty());
         }
     }
@@ -65,8 +81,15 @@ fn damaged_histories(count: u64) -> u64 {
 
 fn examine(history: &History) -> Result<(), HistoryError> {
     for format in [Format::Jsonl, Format::Edn] {
-        let reread = read(&written(history, format), Some(format), ReadOptions::default());
-        assert_eq!(reread.expect("a written history can be read").events, history.events);
+        let reread = read(
+            &written(history, format),
+            Some(format),
+            ReadOptions::default(),
+        );
+        assert_eq!(
+            reread.expect("a written history can be read").events,
+            history.events
+        );
     }
     let model = Register::new(ModelName::CasRegister, Value::Nil);
     let report = check(history, &model, &mut Budget::new(10_000, 1 << 20))?;
@@ -78,7 +101,10 @@ fn examine(history: &History) -> Result<(), HistoryError> {
 fn undamaged_histories_are_parsed() {
     for file in HISTORIES {
         let history = read(file.as_bytes(), None, ReadOptions::default()).expect(file);
-        assert!(history.events.len() >= 6 && history.operations().is_ok(), "{file}");
+        assert!(
+            history.events.len() >= 6 && history.operations().is_ok(),
+            "{file}"
+        );
     }
 }
 

@@ -1,5 +1,5 @@
-//! Fuzzes the parsers with damaged scenarios and histories (`histories`). The parser must not panic or exceed
-//! the memory limit. Each rejection has a message, and messages are sorted by position.
+//! Fuzzes the parsers with damaged scenarios and histories (`histories`). The parser must not panic
+//! or exceed the memory limit. Each rejection has a message, and messages are sorted by position.
 //!
 //! `cargo test --release --test mutation -- --ignored --nocapture` runs a million of each.
 
@@ -51,24 +51,32 @@ fn damaged_scenarios(count: u64) -> u64 {
         let base = damage(pick(&SCENARIOS, &mut draws), &SCENARIOS, 5, &mut draws);
         let set: Vec<String> = (0..draws.below(4) / 2)
             .map(|_| {
-                String::from_utf8_lossy(&damage(pick(&SET, &mut draws), &SET, 2, &mut draws)).into_owned()
+                String::from_utf8_lossy(&damage(pick(&SET, &mut draws), &SET, 2, &mut draws))
+                    .into_owned()
             })
             .collect();
         // Every `extends` opens `base`. If `base` extends another file, that file does not exist.
         let open = |_: &str, from: &str| match from {
             "base.toml" => Err("there is no such file".to_owned()),
-            _ => Ok(Opened { path: "base.toml".to_owned(), text: base.clone() }),
+            _ => Ok(Opened {
+                path: "base.toml".to_owned(),
+                text: base.clone(),
+            }),
         };
         let reader = Reader::new(&specs).set(&set).opener(&open);
-        let Err(diagnostics) =
-            reader.read(Source { path: "test.toml", name: "test".to_owned(), text: &text })
-        else {
+        let Err(diagnostics) = reader.read(Source {
+            path: "test.toml",
+            name: "test".to_owned(),
+            text: &text,
+        }) else {
             continue;
         };
         rejected += 1;
         let problems = diagnostics.problems();
         assert!(!problems.is_empty(), "{}", String::from_utf8_lossy(&text));
-        let own = problems.iter().filter(|problem| problem.path == "test.toml");
+        let own = problems
+            .iter()
+            .filter(|problem| problem.path == "test.toml");
         assert!(own.is_sorted_by_key(|problem| (problem.line, problem.column)));
         assert!(diagnostics.render(draws.below(2) == 0).len() > 10);
     }
@@ -105,8 +113,14 @@ fn large_malformed_scenario_is_rejected_in_bounded_memory() {
         "\0",
     ] {
         let text = line.repeat((1 << 20) / line.len());
-        let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
-        let diagnostics = Reader::new(&registry::specs()).read(source).expect_err("no scenario");
+        let source = Source {
+            path: "test.toml",
+            name: "test".to_owned(),
+            text: text.as_bytes(),
+        };
+        let diagnostics = Reader::new(&registry::specs())
+            .read(source)
+            .expect_err("no scenario");
         assert!(!diagnostics.problems().is_empty());
         assert!(diagnostics.render(true).len() > 10);
     }

@@ -1,14 +1,18 @@
-//! Compares election times and latencies with published numbers. By default the tests run few seeds. This command runs
-//! all of them:
+//! Compares election times and latencies with published numbers. By default the tests run few
+//! seeds. This command runs all of them:
 //!
 //! ```sh
 //! cargo test --release --test papers -- --ignored --nocapture
 //! ```
 //!
-//! It prints each measured and expected number, and compares them with `results/reference/papers.csv`.
-//! `ATROPOS_BLESS=1` writes that file instead. `elections.rs` and `writes.rs` define the rows. They also test each
-//! formula with settings that no paper has published.
-#![expect(clippy::disallowed_methods, reason = "the environment says whether to bless")]
+//! It prints each measured and expected number, and compares them with
+//! `results/reference/papers.csv`. `ATROPOS_BLESS=1` writes that file instead. `elections.rs` and
+//! `writes.rs` define the rows. They also test each formula with settings that no paper has
+//! published.
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the environment says whether to bless"
+)]
 
 mod elections;
 #[path = "../folder/mod.rs"]
@@ -28,7 +32,8 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The committed table has exactly the rows of the tests, and the tests use every Raft scenario of the folder.
+/// The committed table has exactly the rows of the tests, and the tests use every Raft scenario of
+/// the folder.
 #[test]
 fn committed_table_has_a_row_for_each_scenario() {
     let table = fs::read_to_string(root().join("results/reference/papers.csv")).unwrap();
@@ -36,26 +41,45 @@ fn committed_table_has_a_row_for_each_scenario() {
     let elections = elections::all();
     let names = elections.iter().map(|election| election.what.clone());
     let names: Vec<String> = names.chain(writes::NAMES.map(str::to_owned)).collect();
-    assert_eq!(rows.iter().map(|row| row.split(',').next().unwrap()).collect::<Vec<_>>(), names);
+    assert_eq!(
+        rows.iter()
+            .map(|row| row.split(',').next().unwrap())
+            .collect::<Vec<_>>(),
+        names
+    );
     let failed: Vec<&&str> = rows.iter().filter(|row| !row.ends_with(",pass")).collect();
     assert!(failed.is_empty(), "{failed:#?}");
 
-    let used = elections.iter().map(|election| election.scenario).chain(writes::SCENARIOS);
+    let used = elections
+        .iter()
+        .map(|election| election.scenario)
+        .chain(writes::SCENARIOS);
     let used: BTreeSet<String> = used.map(|name| format!("raft-{name}.toml")).collect();
     let folder = fs::read_dir(root().join("scenarios/papers")).unwrap();
     let there = folder.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    assert_eq!(there.filter(|name| name.starts_with("raft-")).collect::<BTreeSet<_>>(), used);
+    assert_eq!(
+        there
+            .filter(|name| name.starts_with("raft-"))
+            .collect::<BTreeSet<_>>(),
+        used
+    );
 }
 
 /// With few seeds the tolerance is wide, but a wrong timer or a lost vote still exceeds it.
 #[test]
 fn election_times_match_published_numbers() {
-    for election in elections::all().iter().filter(|election| election.is_quick()) {
+    for election in elections::all()
+        .iter()
+        .filter(|election| election.is_quick())
+    {
         let seeds = election.seeds.min(1_000);
         let (row, noise) = election.measure(seeds);
         println!("{row}");
         let tolerance = election.tolerance(seeds, 4.0) + 4.0 * noise;
-        assert!((row.measured - row.expected).abs() <= tolerance, "beyond {tolerance}: {row}");
+        assert!(
+            (row.measured - row.expected).abs() <= tolerance,
+            "beyond {tolerance}: {row}"
+        );
     }
 }
 

@@ -30,7 +30,9 @@ pub(super) struct Row {
 
 impl Row {
     pub(super) fn passes(&self) -> bool {
-        let Row { measured, expected, .. } = *self;
+        let Row {
+            measured, expected, ..
+        } = *self;
         match self.tolerance {
             Tolerance::Within(deviation, _) => (measured - expected).abs() <= deviation,
             Tolerance::AtMost => measured <= expected,
@@ -51,21 +53,39 @@ impl Row {
     }
 
     pub(super) fn csv(&self) -> String {
-        let Row { what, scenario, runs, unit, measured, expected, .. } = self;
+        let Row {
+            what,
+            scenario,
+            runs,
+            unit,
+            measured,
+            expected,
+            ..
+        } = self;
         // Settings may contain commas and quotes.
         let set = format!("\"{}\"", self.set.join("; ").replace('"', "\"\""));
         let (tolerance, verdict) = (self.tolerance(), self.verdict());
-        format!("{what},{scenario},{set},{runs},{unit},{measured:.5},{expected:.5},{tolerance},{verdict}\n")
+        format!(
+            "{what},{scenario},{set},{runs},{unit},{measured:.5},{expected:.5},{tolerance},{verdict}\n"
+        )
     }
 }
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Row { what, runs, unit, measured, expected, .. } = self;
+        let Row {
+            what,
+            runs,
+            unit,
+            measured,
+            expected,
+            ..
+        } = self;
         let (tolerance, verdict) = (self.tolerance(), self.verdict());
         write!(
             f,
-            "{what:<58} {measured:>11.5} {unit:<9} expected {expected:>10.5} {tolerance:<12} {verdict}"
+            "{what:<58} {measured:>11.5} {unit:<9} expected {expected:>10.5} {tolerance:<12} \
+             {verdict}"
         )?;
         write!(f, "  ({runs} runs)")
     }

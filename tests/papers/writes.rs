@@ -13,8 +13,12 @@ use super::row::{Row, Tolerance};
 use super::{root, shipped};
 
 /// The scenarios of the rows, without the prefix `raft-`.
-pub(super) const SCENARIOS: [&str; 4] =
-    ["wan-latency-ca-eu", "wan-latency-sa-ap", "wan-latency-three-regions", "message-delays"];
+pub(super) const SCENARIOS: [&str; 4] = [
+    "wan-latency-ca-eu",
+    "wan-latency-sa-ap",
+    "wan-latency-three-regions",
+    "message-delays",
+];
 
 /// The names of the rows, in order.
 pub(super) const NAMES: [&str; 12] = [
@@ -32,7 +36,13 @@ pub(super) const NAMES: [&str; 12] = [
     "messages for each entry n=9",
 ];
 
-const REGIONS: [&str; 5] = ["ap-southeast-1", "ca-central-1", "eu-west-1", "sa-east-1", "us-west-1"];
+const REGIONS: [&str; 5] = [
+    "ap-southeast-1",
+    "ca-central-1",
+    "eu-west-1",
+    "sa-east-1",
+    "us-west-1",
+];
 
 /// In ms. Halving a round-trip time can lose a nanosecond in each direction.
 const ROUNDING: f64 = 0.000_01;
@@ -47,26 +57,34 @@ fn round_trips() -> BTreeMap<(String, String), f64> {
     let rows = text.lines().filter(|line| !line.starts_with('#')).skip(1);
     rows.map(|row| {
         let cells: Vec<&str> = row.split(',').collect();
-        ((cells[0].to_owned(), cells[1].to_owned()), cells[3].parse().unwrap())
+        (
+            (cells[0].to_owned(), cells[1].to_owned()),
+            cells[3].parse().unwrap(),
+        )
     })
     .collect()
 }
 
-/// The expected latency of a write in ms: RTT(client, leader) plus the ⌊n/2⌋-th smallest RTT(leader, follower). The
-/// matrix has a measurement for each direction, of which this takes the mean.
+/// The expected latency of a write in ms: RTT(client, leader) plus the ⌊n/2⌋-th smallest
+/// RTT(leader, follower). The matrix has a measurement for each direction, of which this takes the
+/// mean.
 fn formula(regions: &[&str], leader: &str, client: &str) -> f64 {
     let trips = round_trips();
     let rtt = |a: &str, b: &str| {
         let one = |from: &str, to: &str| trips[&(from.to_owned(), to.to_owned())];
         f64::midpoint(one(a, b), one(b, a))
     };
-    let mut others: Vec<f64> =
-        regions.iter().filter(|other| **other != leader).map(|other| rtt(leader, other)).collect();
+    let mut others: Vec<f64> = regions
+        .iter()
+        .filter(|other| **other != leader)
+        .map(|other| rtt(leader, other))
+        .collect();
     others.sort_by(f64::total_cmp);
     rtt(client, leader) + others[regions.len() / 2 - 1]
 }
 
-/// The latency of each write in ms. Skips the first: its client has to find the leader and open a session.
+/// The latency of each write in ms. Skips the first: its client has to find the leader and open a
+/// session.
 fn latencies(outcome: &Outcome) -> Vec<f64> {
     let mut invoked_at = None;
     let mut took = Vec::new();
@@ -85,15 +103,21 @@ fn latencies(outcome: &Outcome) -> Vec<f64> {
 /// The latency in ms, which is the same for all writes of a run.
 fn latency(name: &str, set: &[String]) -> f64 {
     let outcome = registry::run(&scenario(name, set), Seed(0), &mut ());
-    assert_eq!(outcome.leader_terms, 1, "{name} {set:?}: the leader is stable");
+    assert_eq!(
+        outcome.leader_terms, 1,
+        "{name} {set:?}: the leader is stable"
+    );
     let took = latencies(&outcome);
     assert!(took.len() >= 50, "{name} {set:?}: {} writes", took.len());
-    assert!(took.iter().all(|ms| (ms - took[0]).abs() <= ROUNDING), "{name} {set:?}: {took:?}");
+    assert!(
+        took.iter().all(|ms| (ms - took[0]).abs() <= ROUNDING),
+        "{name} {set:?}: {took:?}"
+    );
     took[0]
 }
 
-/// Counts messages between nodes and completed operations, one log entry each. Skips the first 200 ms, in which the
-/// cluster elects the leader and the client opens its session.
+/// Counts messages between nodes and completed operations, one log entry each. Skips the first
+/// 200 ms, in which the cluster elects the leader and the client opens its session.
 #[derive(Default)]
 struct Messages {
     between_nodes: u64,
@@ -107,7 +131,8 @@ impl Watcher for Messages {
     fn on_line(&mut self, line: TraceLine) {
         let is_steady = line.time.as_ns() > 200_000_000;
         self.between_nodes += u64::from(is_steady && line.kind == "message");
-        self.completed += u64::from(is_steady && line.kind == "operation" && line.text.starts_with("ok "));
+        self.completed +=
+            u64::from(is_steady && line.kind == "operation" && line.text.starts_with("ok "));
     }
 }
 
@@ -124,7 +149,8 @@ fn row(what: usize, scenario: &str, set: Vec<String>, runs: u64) -> Row {
     }
 }
 
-/// The largest difference from the formula, over every leader in the first `n` regions and a client in every region.
+/// The largest difference from the formula, over every leader in the first `n` regions and a client
+/// in every region.
 fn all_pairs(what: usize, n: usize) -> Row {
     let regions = &REGIONS[..n];
     let mut farthest = 0f64;
@@ -141,7 +167,10 @@ fn all_pairs(what: usize, n: usize) -> Row {
         }
     }
     let set = vec![format!("nodes={n}")];
-    Row { measured: farthest, ..row(what, "wan-latency-ca-eu", set, 5 * n as u64) }
+    Row {
+        measured: farthest,
+        ..row(what, "wan-latency-ca-eu", set, 5 * n as u64)
+    }
 }
 
 /// `n` nodes with a latency of 10 ms between them.
@@ -156,7 +185,12 @@ fn rooms(n: u32) -> Vec<String> {
 
 fn delays(what: usize, set: Vec<String>) -> Row {
     let ms = latency("message-delays", &set);
-    Row { unit: "delays", measured: ms / 10.0, expected: 2.0, ..row(what, "message-delays", set, 1) }
+    Row {
+        unit: "delays",
+        measured: ms / 10.0,
+        expected: 2.0,
+        ..row(what, "message-delays", set, 1)
+    }
 }
 
 fn messages(what: usize, n: u32) -> Row {
@@ -168,7 +202,13 @@ fn messages(what: usize, n: u32) -> Row {
     let each = (counted.between_nodes - heartbeat) as f64 / counted.completed as f64;
     let expected = f64::from(2 * (n - 1));
     let tolerance = Tolerance::Within(0.0, "0".to_owned());
-    Row { unit: "messages", measured: each, expected, tolerance, ..row(what, "message-delays", set, 1) }
+    Row {
+        unit: "messages",
+        measured: each,
+        expected,
+        tolerance,
+        ..row(what, "message-delays", set, 1)
+    }
 }
 
 /// All rows of writes.

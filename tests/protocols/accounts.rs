@@ -1,4 +1,5 @@
-//! The lost writes and the outages of runs: against oracles under random faults, and in known cases.
+//! The lost writes and the outages of runs: against oracles under random faults, and in known
+//! cases.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -35,22 +36,30 @@ type LossOracle = fn(&Trace, &History) -> BTreeSet<(i64, i64)>;
 const PRIMARY_LOG: LossOracle = |trace, _| loss_oracle::replay_primary_log(trace);
 const REVISIONS: LossOracle = |trace, _| loss_oracle::follow_arangodb_revisions(trace);
 
-/// The settings of each cluster that can lose writes, the nodes that lose their disks, and the oracle.
+/// The settings of each cluster that can lose writes, the nodes that lose their disks, and the
+/// oracle.
 const LOSSY: [(&str, &str, LossOracle); 6] = [
     (
-        "protocol = 'primary-secondary'\nnodes = 6\n\
-         primary-secondary = { form = 'asynchronous', grace = '1s', first_grace = '1s', ok_threshold = '500ms', heartbeat_interval = '200ms', snapshot_after = 20, log_keep = 2 }",
+        "protocol = 'primary-secondary'\n\
+         nodes = 6\n\
+         primary-secondary = { form = 'asynchronous', grace = '1s', first_grace = '1s', \
+         ok_threshold = '500ms', heartbeat_interval = '200ms', snapshot_after = 20, log_keep = 2 \
+         }",
         "1",
         PRIMARY_LOG,
     ),
     (
-        "protocol = 'primary-secondary'\nnodes = 6\n\
-         primary-secondary = { form = 'semi-synchronous', fallback = 'asynchronous', ack_timeout = '300ms', grace = '1s', first_grace = '1s', ok_threshold = '500ms', heartbeat_interval = '200ms' }",
+        "protocol = 'primary-secondary'\n\
+         nodes = 6\n\
+         primary-secondary = { form = 'semi-synchronous', fallback = 'asynchronous', ack_timeout \
+         = '300ms', grace = '1s', first_grace = '1s', ok_threshold = '500ms', heartbeat_interval \
+         = '200ms' }",
         "0",
         PRIMARY_LOG,
     ),
     (
-        "protocol = 'arangodb'\narangodb = { timers = 'fast', dbservers = 2, secondaries = 2, schedulers = 1 }",
+        "protocol = 'arangodb'\n\
+         arangodb = { timers = 'fast', dbservers = 2, secondaries = 2, schedulers = 1 }",
         "5",
         REVISIONS,
     ),
@@ -65,7 +74,10 @@ const LOSSY: [(&str, &str, LossOracle); 6] = [
         loss_oracle::follow_aerospike_records,
     ),
     (
-        "protocol = 'aerospike'\nnodes = 4\naerospike = { mode = 'ap', commit_level = 'master', conflict_resolution = 'last-update-time' }",
+        "protocol = 'aerospike'\n\
+         nodes = 4\n\
+         aerospike = { mode = 'ap', commit_level = 'master', conflict_resolution = \
+         'last-update-time' }",
         "2",
         loss_oracle::follow_aerospike_records,
     ),
@@ -98,7 +110,8 @@ fn run(text: &str) -> Outcome {
 fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
     let mut table = Vec::new();
     let operations = outcome.history.operations().unwrap();
-    write_operations_with_shards(&outcome.history, &operations, &outcome.shards, &mut table).unwrap();
+    write_operations_with_shards(&outcome.history, &operations, &outcome.shards, &mut table)
+        .unwrap();
 
     let account = outcome.outages.unwrap();
     let limits = Limits {
@@ -108,19 +121,39 @@ fn compare_outages_with_oracle(scenario: &Scenario, outcome: &Outcome) {
         has_stopped_clients: scenario.end_of_workload() < outcome.ended,
     };
     for (summary, of_reads) in [(account.reads, true), (account.writes, false)] {
-        let Some(OutageSummary { count, longest, is_ongoing, keys, affected_keys }) = summary else {
+        let Some(OutageSummary {
+            count,
+            longest,
+            is_ongoing,
+            keys,
+            affected_keys,
+        }) = summary
+        else {
             continue;
         };
         let longest = longest.map_or(0, |outage| outage.duration.as_ns());
-        let found = Summary { count, longest, is_ongoing, affected_keys, keys };
+        let found = Summary {
+            count,
+            longest,
+            is_ongoing,
+            affected_keys,
+            keys,
+        };
         let expected = outage_oracle::summarize(&table, &limits, of_reads);
-        assert_eq!(found, expected, "{}, seed {}", outcome.protocol, outcome.seed);
+        assert_eq!(
+            found, expected,
+            "{}, seed {}",
+            outcome.protocol, outcome.seed
+        );
     }
 }
 
 fn compare_with_oracles(seeds: Range<u64>) {
     for (cluster, disks, oracle) in LOSSY {
-        let scenario = read_scenario(&format!("{cluster}\n{}", RANDOM_FAULTS.replace("DISKS", disks)));
+        let scenario = read_scenario(&format!(
+            "{cluster}\n{}",
+            RANDOM_FAULTS.replace("DISKS", disks)
+        ));
         let mut lost = 0;
         let mut outages = 0;
         for seed in seeds.clone() {
@@ -128,8 +161,13 @@ fn compare_with_oracles(seeds: Range<u64>) {
             let outcome = registry::run(&scenario, Seed(seed), &mut trace);
 
             let losses = outcome.losses.filter(|losses| losses.is_exact).unwrap();
-            let expected = loss_oracle::count_losses(&outcome.history, &oracle(&trace, &outcome.history));
-            assert_eq!([losses.lost, losses.dirty_reads], expected, "{cluster}, seed {seed}");
+            let expected =
+                loss_oracle::count_losses(&outcome.history, &oracle(&trace, &outcome.history));
+            assert_eq!(
+                [losses.lost, losses.dirty_reads],
+                expected,
+                "{cluster}, seed {seed}"
+            );
             compare_outages_with_oracle(&scenario, &outcome);
 
             lost += losses.lost;
@@ -139,7 +177,10 @@ fn compare_with_oracles(seeds: Range<u64>) {
             "{}: {} seeds, {lost} lost writes, {outages} outages of writes",
             scenario.protocol, seeds.end
         );
-        assert!(lost > 0 && outages > 0, "{cluster}: the faults test nothing");
+        assert!(
+            lost > 0 && outages > 0,
+            "{cluster}: the faults test nothing"
+        );
     }
 }
 
@@ -155,7 +196,12 @@ fn check_lossless_protocols(seeds: Range<u64>) {
         for seed in seeds.clone() {
             let outcome = registry::run(&scenario, Seed(seed), &mut ());
             let acknowledged = outcome.losses.unwrap().acknowledged;
-            let expected = LossAccount { acknowledged, lost: 0, dirty_reads: 0, is_exact: true };
+            let expected = LossAccount {
+                acknowledged,
+                lost: 0,
+                dirty_reads: 0,
+                is_exact: true,
+            };
             assert_eq!(outcome.losses, Some(expected), "{name}, seed {seed}");
             compare_outages_with_oracle(&scenario, &outcome);
             total += acknowledged;
@@ -185,17 +231,35 @@ fn accounts_equal_the_oracles_with_200_seeds() {
 /// Nodes that are down at the end still have their disks.
 #[test]
 fn final_power_cut_loses_writes_only_with_the_disks() {
-    for protocol in
-        ["raft", "multi-paxos", "paxos", "abd", "primary-secondary", "sharded", "arangodb", "aerospike"]
-    {
+    for protocol in [
+        "raft",
+        "multi-paxos",
+        "paxos",
+        "abd",
+        "primary-secondary",
+        "sharded",
+        "arangodb",
+        "aerospike",
+    ] {
         for (fault, loses_all) in [("crash", false), ("replace", true)] {
             let outcome = run(&format!(
-                "protocol = '{protocol}'\nduration = '8s'\nclients.think = '100ms'\ndisk.sync = '2ms'\n\
-                 faults = [{{ kind = '{fault}', target = 'all', at = '7s', for = '1h' }}]\nexpect.verdict = 'valid'"
+                "protocol = '{protocol}'\n\
+                 duration = '8s'\n\
+                 clients.think = '100ms'\n\
+                 disk.sync = '2ms'\n\
+                 faults = [{{ kind = '{fault}', target = 'all', at = '7s', for = '1h' }}]\n\
+                 expect.verdict = 'valid'"
             ));
             let losses = outcome.losses.unwrap();
-            assert!(losses.is_exact && losses.acknowledged > 10, "{protocol}: {losses:?}");
-            assert_eq!(losses.lost, if loses_all { losses.acknowledged } else { 0 }, "{protocol}, {fault}");
+            assert!(
+                losses.is_exact && losses.acknowledged > 10,
+                "{protocol}: {losses:?}"
+            );
+            assert_eq!(
+                losses.lost,
+                if loses_all { losses.acknowledged } else { 0 },
+                "{protocol}, {fault}"
+            );
         }
     }
 }
@@ -212,7 +276,10 @@ fn rollback_is_counted_although_later_writes_hide_it() {
         faults = [{ kind = 'partition', isolate = 0, at = '10s', for = '30s' }]");
     let measured = outcome.measures.durability.unwrap().found.unwrap();
     // All writes that the old primary acknowledged during the partition are rolled back.
-    assert_eq!([measured.acknowledged, measured.lost, measured.dirty_reads], [2574, 1309, 1173]);
+    assert_eq!(
+        [measured.acknowledged, measured.lost, measured.dirty_reads],
+        [2574, 1309, 1173]
+    );
 }
 
 #[test]
@@ -228,9 +295,14 @@ fn restore_brings_back_only_the_writes_before_the_dump() {
             { kind = 'admin', command = 'restore', target = 0, at = '10s' },
         ]
         expect.verdict = 'valid'");
-    let writes =
-        outcome.history.events.iter().filter(|event| event.kind.name() == "ok" && !event.f.is_read());
-    let after_dump = writes.filter(|event| event.time.unwrap().as_secs_f64() > 4.0).count() as u64;
+    let writes = outcome
+        .history
+        .events
+        .iter()
+        .filter(|event| event.kind.name() == "ok" && !event.f.is_read());
+    let after_dump = writes
+        .filter(|event| event.time.unwrap().as_secs_f64() > 4.0)
+        .count() as u64;
     let losses = outcome.losses.unwrap();
     assert!(
         losses.lost.abs_diff(after_dump) <= 2 && losses.lost < losses.acknowledged,
@@ -241,7 +313,10 @@ fn restore_brings_back_only_the_writes_before_the_dump() {
 /// Returns the longest outage of writes in seconds, and their summary.
 fn measure_write_outage(text: &str) -> (f64, OutageSummary) {
     let summary = run(text).outages.unwrap().writes.unwrap();
-    (summary.longest.unwrap().duration.as_ns() as f64 / 1e9, summary)
+    (
+        summary.longest.unwrap().duration.as_ns() as f64 / 1e9,
+        summary,
+    )
 }
 
 #[test]
@@ -251,7 +326,10 @@ fn power_cut_is_an_outage_of_all_data() {
          faults = [{ kind = 'crash', target = 'all', at = '20s', for = '40s' }]",
     );
     assert!((40.0..50.0).contains(&seconds), "{seconds}");
-    assert_eq!((summary.affected_keys, summary.is_ongoing), (summary.keys, false));
+    assert_eq!(
+        (summary.affected_keys, summary.is_ongoing),
+        (summary.keys, false)
+    );
 }
 
 #[test]
@@ -261,23 +339,38 @@ fn dead_shard_of_ten_is_an_outage_to_the_end() {
          arangodb = { dbservers = 10, shards = 10, replication_factor = 1 }\n\
          faults = [{ kind = 'crash', target = 6, at = '20s' }]",
     );
-    assert!((52.0..=60.0).contains(&seconds) && summary.is_ongoing && summary.count == 1, "{summary:?}");
-    assert!((7..=13).contains(&(100 * summary.affected_keys / summary.keys)), "{summary:?}");
+    assert!(
+        (52.0..=60.0).contains(&seconds) && summary.is_ongoing && summary.count == 1,
+        "{summary:?}"
+    );
+    assert!(
+        (7..=13).contains(&(100 * summary.affected_keys / summary.keys)),
+        "{summary:?}"
+    );
 }
 
 #[test]
 fn rarely_asked_partitions_do_not_prolong_a_short_crash() {
     let (seconds, summary) = measure_write_outage(
-        "protocol = 'aerospike'\nnodes = 4\nduration = '60s'\nclients = { rate = 100, keys = 10000 }\n\
+        "protocol = 'aerospike'\n\
+         nodes = 4\n\
+         duration = '60s'\n\
+         clients = { rate = 100, keys = 10000 }\n\
          faults = [{ kind = 'crash', target = 1, at = '5s', for = '1s' }]",
     );
-    assert!((0.5..4.0).contains(&seconds) && !summary.is_ongoing, "{summary:?}");
+    assert!(
+        (0.5..4.0).contains(&seconds) && !summary.is_ongoing,
+        "{summary:?}"
+    );
 }
 
 #[test]
 fn half_of_the_partitions_are_half_of_the_data() {
     let (_, summary) = measure_write_outage(
-        "protocol = 'aerospike'\nnodes = 4\nduration = '40s'\nclients = { rate = 100, keys = 10000 }\n\
+        "protocol = 'aerospike'\n\
+         nodes = 4\n\
+         duration = '40s'\n\
+         clients = { rate = 100, keys = 10000 }\n\
          faults = [{ kind = 'crash', target = [0, 1], at = '10s' }]",
     );
     assert!(
@@ -303,8 +396,18 @@ impl Process for Cache {
         Cache(Registers::default())
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, operation: Operation, ctx: &mut Context<Self>) {
-        let answer = self.0.execute(ClientRequest { client, id, operation });
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        operation: Operation,
+        ctx: &mut Context<Self>,
+    ) {
+        let answer = self.0.execute(ClientRequest {
+            client,
+            id,
+            operation,
+        });
         ctx.reply(client, id, Reply::Done(answer));
     }
 
@@ -313,11 +416,20 @@ impl Process for Cache {
 
 #[test]
 fn own_protocol_gets_an_exact_count_or_a_lower_bound() {
-    let registry = Registry::builtin().with(Protocol::new("cache", "A cache.", |_, _, _| Outcome::default()));
+    let registry = Registry::builtin().with(Protocol::new("cache", "A cache.", |_, _, _| {
+        Outcome::default()
+    }));
     let text = b"protocol = 'cache'\nnodes = 1\nduration = '4s'\nclients = { think = '20ms', keys = 30 }\n\
                  check.stop_at_violation = false\nfaults = [{ kind = 'crash', target = 0, at = '2s', for = '500ms' }]";
-    let scenario =
-        read(Source { path: "cache.toml", name: "cache".into(), text }, &registry.specs()).unwrap();
+    let scenario = read(
+        Source {
+            path: "cache.toml",
+            name: "cache".into(),
+            text,
+        },
+        &registry.specs(),
+    )
+    .unwrap();
     let simulate = || {
         Simulation::<Cache, _, _>::new(()).with_clients(ServiceClient::all(
             DirectService,
@@ -331,25 +443,57 @@ fn own_protocol_gets_an_exact_count_or_a_lower_bound() {
         .with_surviving_writes(|state| state.nodes().map(|node| node.0.lineage().clone()).collect())
         .run(&scenario, Seed(1), &mut ());
 
-    let writes =
-        reporting.history.events.iter().filter(|event| event.kind.name() == "ok" && !event.f.is_read());
-    let before_crash = writes.filter(|event| event.time.unwrap().as_secs_f64() < 2.25).count() as u64;
+    let writes = reporting
+        .history
+        .events
+        .iter()
+        .filter(|event| event.kind.name() == "ok" && !event.f.is_read());
+    let before_crash = writes
+        .filter(|event| event.time.unwrap().as_secs_f64() < 2.25)
+        .count() as u64;
     let exact = reporting.losses.unwrap();
     let bound = silent.losses.unwrap();
     assert_eq!((exact.lost, exact.is_exact), (before_crash, true));
-    assert!(!bound.is_exact && (1..exact.lost).contains(&bound.lost), "{bound:?}");
+    assert!(
+        !bound.is_exact && (1..exact.lost).contains(&bound.lost),
+        "{bound:?}"
+    );
     assert_eq!(silent.digest, reporting.digest);
 }
 
 /// In this seed, all clients wait for reads during the outage.
 #[test]
 fn shard_outage_counts_although_clients_send_no_write() {
-    let outcome = registry::run(&shipped::scenario("arangodb/leader-disk-lost", &[]), Seed(0), &mut ());
-    let counter = |name| outcome.protocol_counters.iter().find(|(known, _)| *known == name).unwrap().1;
-    let without_write =
-        outcome.measures.outage.clone().unwrap().found.unwrap().writes.unwrap().as_ns() / 1_000_000;
+    let outcome = registry::run(
+        &shipped::scenario("arangodb/leader-disk-lost", &[]),
+        Seed(0),
+        &mut (),
+    );
+    let counter = |name| {
+        outcome
+            .protocol_counters
+            .iter()
+            .find(|(known, _)| *known == name)
+            .unwrap()
+            .1
+    };
+    let without_write = outcome
+        .measures
+        .outage
+        .clone()
+        .unwrap()
+        .found
+        .unwrap()
+        .writes
+        .unwrap()
+        .as_ns()
+        / 1_000_000;
     assert_eq!(counter("shard_outages"), 1);
-    assert!(counter("longest_shard_outage_ms").abs_diff(without_write) < 500, "{:?}", outcome.outages);
+    assert!(
+        counter("longest_shard_outage_ms").abs_diff(without_write) < 500,
+        "{:?}",
+        outcome.outages
+    );
 }
 
 #[test]
@@ -358,15 +502,22 @@ fn short_restart_is_an_outage_of_its_length() {
         "protocol = 'arangodb'\nduration = '40s'\nclients = { rate = 50, keys = 100 }\n\
          faults = [{ kind = 'crash', target = 'role:dbservers', at = '25s', for = '5s' }]",
     );
-    assert!((4.9..7.0).contains(&seconds) && !summary.longest.unwrap().is_lower_bound, "{summary:?}");
+    assert!(
+        (4.9..7.0).contains(&seconds) && !summary.longest.unwrap().is_lower_bound,
+        "{summary:?}"
+    );
 }
 
-/// The resumed node is still a cluster of its own when it answers the final reads, so half of them are stale.
+/// The resumed node is still a cluster of its own when it answers the final reads, so half of them
+/// are stale.
 #[test]
 fn stale_final_reads_add_no_lost_writes() {
     let count_lost = |set: &[String]| {
         let contestants = shipped::contestants("aerospike/pause", set);
-        registry::run(&contestants[1].scenario, Seed(7), &mut ()).losses.unwrap().lost
+        registry::run(&contestants[1].scenario, Seed(7), &mut ())
+            .losses
+            .unwrap()
+            .lost
     };
     let read_after_the_merge = ["clients.read_back_after=22s".to_string()];
 
@@ -393,26 +544,45 @@ fn recovered_partitions_have_no_outage_to_the_end() {
         faults = [{ kind = 'crash', target = 1, at = '4s', for = '20s' }]")
     .outages
     .unwrap();
-    assert!([account.reads, account.writes].iter().flatten().all(|one| one.count > 0 && !one.is_ongoing));
+    assert!(
+        [account.reads, account.writes]
+            .iter()
+            .flatten()
+            .all(|one| one.count > 0 && !one.is_ongoing)
+    );
 }
 
 #[test]
 fn dead_cluster_is_one_outage_even_if_clients_rarely_ask() {
     let (seconds, summary) = measure_write_outage(
-        "protocol = 'raft'\nnodes = 3\nduration = '40s'\nclients = { count = 1, think = '3s', timeout = '500ms' }\n\
+        "protocol = 'raft'\n\
+         nodes = 3\n\
+         duration = '40s'\n\
+         clients = { count = 1, think = '3s', timeout = '500ms' }\n\
          faults = [{ kind = 'crash', target = 'all', at = '4s' }]",
     );
-    assert!(seconds > 15.0 && summary.count == 1 && summary.is_ongoing, "{summary:?}");
+    assert!(
+        seconds > 15.0 && summary.count == 1 && summary.is_ongoing,
+        "{summary:?}"
+    );
 }
 
 #[test]
 fn ap_loses_the_data_of_a_crashed_node_only_if_it_never_returns() {
     for (end, is_lost) in [(", for = '200ms'", false), ("", true)] {
         let outcome = run(&format!(
-            "protocol = 'aerospike'\nnodes = 3\nduration = '4s'\naerospike = {{ mode = 'ap', replication_factor = 1 }}\n\
+            "protocol = 'aerospike'\n\
+             nodes = 3\n\
+             duration = '4s'\n\
+             aerospike = {{ mode = 'ap', replication_factor = 1 }}\n\
              faults = [{{ kind = 'crash', target = [0, 1], at = '3900ms'{end} }}]"
         ));
-        assert_eq!(outcome.losses.unwrap().lost > 0, is_lost, "{:?}", outcome.losses);
+        assert_eq!(
+            outcome.losses.unwrap().lost > 0,
+            is_lost,
+            "{:?}",
+            outcome.losses
+        );
     }
 }
 
@@ -426,5 +596,8 @@ fn level_durability_sees_a_loss_without_any_read() {
         clients = { reads = 0, cas = 0, think = '50ms' }
         check.levels = ['durability']
         faults = [{ kind = 'partition', isolate = 'leader', at = '3s', for = '5s' }]");
-    assert_eq!(outcome.cause().map(|cause| (cause.check, cause.kind)), Some(("durability", "lost-write")));
+    assert_eq!(
+        outcome.cause().map(|cause| (cause.check, cause.kind)),
+        Some(("durability", "lost-write"))
+    );
 }

@@ -1,6 +1,8 @@
-//! Slow, obvious counts of lost writes. They read the trace, and know nothing of lineages or final states.
+//! Slow, obvious counts of lost writes. They read the trace, and know nothing of lineages or final
+//! states.
 //!
-//! The scenarios have disks without a sync time, so each observation appears in the event that causes it.
+//! The scenarios have disks without a sync time, so each observation appears in the event that
+//! causes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +30,12 @@ impl Watcher for Trace {
 /// Returns the number of lost writes and the number of dirty reads.
 pub(crate) fn count_losses(history: &History, kept: &BTreeSet<Write>) -> [u64; 2] {
     let mut counts = [0, 0];
-    for operation in history.operations().unwrap().iter().filter(|one| one.outcome == Completion::Ok) {
+    for operation in history
+        .operations()
+        .unwrap()
+        .iter()
+        .filter(|one| one.outcome == Completion::Ok)
+    {
         let (counter, value) = match operation.f {
             Function::Write => (0, &operation.input),
             Function::Cas => (0, operation.input.as_pair().unwrap().1),
@@ -43,7 +50,9 @@ pub(crate) fn count_losses(history: &History, kept: &BTreeSet<Write>) -> [u64; 2
 
 /// Lists the integers of a text.
 fn list_numbers(text: &str) -> Vec<i64> {
-    text.split(|letter: char| !letter.is_ascii_digit() && letter != '-').flat_map(str::parse).collect()
+    text.split(|letter: char| !letter.is_ascii_digit() && letter != '-')
+        .flat_map(str::parse)
+        .collect()
 }
 
 /// Returns the integer after the first `name`.
@@ -92,12 +101,16 @@ fn execute_requests(log: &[&str]) -> BTreeSet<Write> {
         if request.contains("OpenSession") {
             latest_sequence_of_session.push(0);
         }
-        let Some((_, command)) = request.split_once("KvCommand") else { continue };
+        let Some((_, command)) = request.split_once("KvCommand") else {
+            continue;
+        };
 
         let [session, sequence, key, ref old @ .., new] = list_numbers(command)[..] else {
             panic!("{command}")
         };
-        let Some(latest) = latest_sequence_of_session.get_mut(session as usize - 1) else { continue };
+        let Some(latest) = latest_sequence_of_session.get_mut(session as usize - 1) else {
+            continue;
+        };
         if sequence > *latest && (old.is_empty() || values.get(&key) == old.first()) {
             values.insert(key, new);
             kept.insert((key, new));
@@ -123,14 +136,31 @@ fn list_final_values(history: &History) -> BTreeMap<i64, Value> {
 /// Follows the records that masters have replaced, from the final reads backwards.
 pub(crate) fn follow_aerospike_records(trace: &Trace, history: &History) -> BTreeSet<Write> {
     let mut parents = BTreeMap::new();
-    for line in trace.0.iter().filter(|line| line.text.starts_with("Written")) {
-        let parent = line.text.split_once("parent: Some").map(|(_, parent)| find_field(parent, "value"));
-        parents.insert((find_field(&line.text, "key"), find_field(&line.text, "value")), parent);
+    for line in trace
+        .0
+        .iter()
+        .filter(|line| line.text.starts_with("Written"))
+    {
+        let parent = line
+            .text
+            .split_once("parent: Some")
+            .map(|(_, parent)| find_field(parent, "value"));
+        parents.insert(
+            (
+                find_field(&line.text, "key"),
+                find_field(&line.text, "value"),
+            ),
+            parent,
+        );
     }
 
     let mut kept = BTreeSet::new();
     for (key, last) in list_final_values(history) {
-        let mut next = if let Value::Int(value) = last { Some(value) } else { None };
+        let mut next = if let Value::Int(value) = last {
+            Some(value)
+        } else {
+            None
+        };
         while let Some(value) = next {
             kept.insert((key, value));
             next = parents[&(key, value)];
@@ -139,7 +169,8 @@ pub(crate) fn follow_aerospike_records(trace: &Trace, history: &History) -> BTre
     kept
 }
 
-/// Follows the revisions that DB servers have replaced, from the last leader of each shard backwards.
+/// Follows the revisions that DB servers have replaced, from the last leader of each shard
+/// backwards.
 pub(crate) fn follow_arangodb_revisions(trace: &Trace) -> BTreeSet<Write> {
     // A version is named by its key, its epoch and its tick.
     type Version = [i64; 3];
@@ -147,14 +178,23 @@ pub(crate) fn follow_arangodb_revisions(trace: &Trace) -> BTreeSet<Write> {
     let mut copies: BTreeMap<(&str, i64), BTreeMap<i64, Version>> = BTreeMap::new();
     let mut leaders: BTreeMap<i64, BTreeMap<i64, &str>> = BTreeMap::new();
     for line in &trace.0 {
-        match (line.text.split(' ').next().unwrap(), &list_numbers(&line.text)[..]) {
+        match (
+            line.text.split(' ').next().unwrap(),
+            &list_numbers(&line.text)[..],
+        ) {
             ("Stored", &[shard, key, value, epoch, tick]) => {
-                let replaced =
-                    copies.entry((&line.place, shard)).or_default().insert(key, [key, epoch, tick]);
-                versions.entry([key, epoch, tick]).or_insert((value, replaced));
+                let replaced = copies
+                    .entry((&line.place, shard))
+                    .or_default()
+                    .insert(key, [key, epoch, tick]);
+                versions
+                    .entry([key, epoch, tick])
+                    .or_insert((value, replaced));
             }
             ("Loaded", [shard, loaded @ ..]) => {
-                let copy = loaded.chunks(3).map(|version| (version[0], version.try_into().unwrap()));
+                let copy = loaded
+                    .chunks(3)
+                    .map(|version| (version[0], version.try_into().unwrap()));
                 copies.insert((&line.place, *shard), copy.collect());
             }
             ("TookOver", &[shard, _, epoch]) => {

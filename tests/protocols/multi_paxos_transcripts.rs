@@ -1,8 +1,9 @@
-//! Golden transcripts of Multi-Paxos in subtle situations. Each is short enough to compare with the papers line by
-//! line.
+//! Golden transcripts of Multi-Paxos in subtle situations. Each is short enough to compare with the
+//! papers line by line.
 //!
-//! `ATROPOS_BLESS=1 cargo test --test protocols multi_paxos_transcripts` updates the transcripts; review the diff.
-//! Messages take 10 ms and disk syncs 1 ms, so that timestamps show the cause of each event.
+//! `ATROPOS_BLESS=1 cargo test --test protocols multi_paxos_transcripts` updates the transcripts;
+//! review the diff. Messages take 10 ms and disk syncs 1 ms, so that timestamps show the cause of
+//! each event.
 
 use crate::transcript::{Told, transcript};
 
@@ -21,26 +22,42 @@ const WRITER: &str = r#"
 
 #[test]
 fn leader_election_with_one_crashed_node() {
-    let selection =
-        Told { seed: 1, from_ms: 0, kinds: &["message", "observe", "crash", "lost"], without: &[] };
+    let selection = Told {
+        seed: 1,
+        from_ms: 0,
+        kinds: &["message", "observe", "crash", "lost"],
+        without: &[],
+    };
     let more = r#"
         nodes = 3
         duration = "295ms"
         clients.count = 0
         faults = [{ kind = "crash", target = 2, at = "0s" }]
     "#;
-    transcript("multi-paxos-election.txt", selection, &format!("{BASE}{more}"));
+    transcript(
+        "multi-paxos-election.txt",
+        selection,
+        &format!("{BASE}{more}"),
+    );
 }
 
-/// *Paxos Made Simple*, §2.2. Node 0 is isolated, and accepts a value of client 0 for slot 9. In the next ballot node 1
-/// is isolated, and accepts a value of client 1 for the same slot. Node 2 receives the promise of node 0 first, but
-/// must adopt the value of node 1. Only node 0 reports values for slots 10 to 13.
+/// *Paxos Made Simple*, §2.2. Node 0 is isolated, and accepts a value of client 0 for slot 9. In
+/// the next ballot node 1 is isolated, and accepts a value of client 1 for the same slot. Node 2
+/// receives the promise of node 0 first, but must adopt the value of node 1. Only node 0 reports
+/// values for slots 10 to 13.
 #[test]
 fn new_leader_adopts_the_value_of_the_highest_ballot() {
     let selection = Told {
         seed: 1,
         from_ms: 294,
-        kinds: &["message", "observe", "request", "response", "connectivity", "admin"],
+        kinds: &[
+            "message",
+            "observe",
+            "request",
+            "response",
+            "connectivity",
+            "admin",
+        ],
         without: &[],
     };
     let more = r#"
@@ -57,14 +74,23 @@ fn new_leader_adopts_the_value_of_the_highest_ballot() {
             { kind = "admin", command = "campaign", target = 2, at = "485ms" },
         ]
     "#;
-    transcript("multi-paxos-adoption.txt", selection, &format!("{BASE}{more}"));
+    transcript(
+        "multi-paxos-adoption.txt",
+        selection,
+        &format!("{BASE}{more}"),
+    );
 }
 
-/// Node 2 has missed slots 5 and 6. When it learns that they are chosen, it waits for late messages, then requests the
-/// slots.
+/// Node 2 has missed slots 5 and 6. When it learns that they are chosen, it waits for late
+/// messages, then requests the slots.
 #[test]
 fn isolated_replica_fetches_missed_slots() {
-    let selection = Told { seed: 1, from_ms: 290, kinds: MESSAGES, without: &[] };
+    let selection = Told {
+        seed: 1,
+        from_ms: 290,
+        kinds: MESSAGES,
+        without: &[],
+    };
     let more = r#"
         nodes = 3
         duration = "540ms"
@@ -74,13 +100,22 @@ fn isolated_replica_fetches_missed_slots() {
             { kind = "partition", isolate = 2, at = "300ms", for = "100ms" },
         ]
     "#;
-    transcript("multi-paxos-catch-up.txt", selection, &format!("{BASE}{WRITER}{more}"));
+    transcript(
+        "multi-paxos-catch-up.txt",
+        selection,
+        &format!("{BASE}{WRITER}{more}"),
+    );
 }
 
 /// The other nodes have already truncated the slots that node 2 missed while it was crashed.
 #[test]
 fn restarted_replica_fetches_snapshot_chunks_and_later_slots() {
-    let selection = Told { seed: 1, from_ms: 450, kinds: MESSAGES, without: &[] };
+    let selection = Told {
+        seed: 1,
+        from_ms: 450,
+        kinds: MESSAGES,
+        without: &[],
+    };
     let more = r#"
         nodes = 3
         duration = "640ms"
@@ -90,14 +125,24 @@ fn restarted_replica_fetches_snapshot_chunks_and_later_slots() {
             { kind = "crash", target = 2, at = "200ms", for = "250ms" },
         ]
     "#;
-    transcript("multi-paxos-snapshot.txt", selection, &format!("{BASE}{WRITER}{more}"));
+    transcript(
+        "multi-paxos-snapshot.txt",
+        selection,
+        &format!("{BASE}{WRITER}{more}"),
+    );
 }
 
-/// Node 3 replaces the leader two slots (`alpha`) after the slot of the command. The leader announces its departure.
-/// The other nodes fetch missing slots, and one of them becomes leader with a promise from another member.
+/// Node 3 replaces the leader two slots (`alpha`) after the slot of the command. The leader
+/// announces its departure. The other nodes fetch missing slots, and one of them becomes leader
+/// with a promise from another member.
 #[test]
 fn leader_replacement_takes_effect_after_alpha_slots() {
-    let selection = Told { seed: 1, from_ms: 400, kinds: MESSAGES, without: &[] };
+    let selection = Told {
+        seed: 1,
+        from_ms: 400,
+        kinds: MESSAGES,
+        without: &[],
+    };
     let more = r#"
         nodes = 4
         duration = "760ms"
@@ -108,5 +153,9 @@ fn leader_replacement_takes_effect_after_alpha_slots() {
             { kind = "admin", command = "replace 0 3", target = 0, at = "400ms" },
         ]
     "#;
-    transcript("multi-paxos-members.txt", selection, &format!("{BASE}{more}"));
+    transcript(
+        "multi-paxos-members.txt",
+        selection,
+        &format!("{BASE}{more}"),
+    );
 }

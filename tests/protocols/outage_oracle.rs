@@ -1,4 +1,5 @@
-//! A slow, obvious account of outages, from the text of `ops.csv` and the rules in `docs/results.md`.
+//! A slow, obvious account of outages, from the text of `ops.csv` and the rules in
+//! `docs/results.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +45,11 @@ pub(crate) fn summarize(table: &[u8], limits: &Limits, of_reads: bool) -> Summar
     let mut of_shards = Vec::new();
     let mut affected = BTreeSet::new();
     for shard in &shards {
-        let own: Vec<&Row> = rows.iter().copied().filter(|row| row.shard == *shard).collect();
+        let own: Vec<&Row> = rows
+            .iter()
+            .copied()
+            .filter(|row| row.shard == *shard)
+            .collect();
         for outage in list_outages(&own, &all, Some(shard), limits) {
             affected.insert(*shard);
             of_shards.push(outage);
@@ -52,21 +57,46 @@ pub(crate) fn summarize(table: &[u8], limits: &Limits, of_reads: bool) -> Summar
     }
 
     let outages: Vec<&Outage> = of_shards.iter().chain(&of_cluster).collect();
-    let touches = |from, to| outages.iter().any(|outage| outage.start <= to && from < outage.end);
+    let touches = |from, to| {
+        outages
+            .iter()
+            .any(|outage| outage.start <= to && from < outage.end)
+    };
     if of_shards.is_empty() {
-        let waiting = rows.iter().filter(|row| row.is_delayed && touches(row.invoked, row.ended));
+        let waiting = rows
+            .iter()
+            .filter(|row| row.is_delayed && touches(row.invoked, row.ended));
         affected.extend(waiting.map(|row| &*row.shard));
     }
-    let mut asked = if outages.is_empty() { shards } else { affected.clone() };
-    asked.extend(rows.iter().filter(|row| touches(row.invoked, row.invoked)).map(|row| &*row.shard));
+    let mut asked = if outages.is_empty() {
+        shards
+    } else {
+        affected.clone()
+    };
+    asked.extend(
+        rows.iter()
+            .filter(|row| touches(row.invoked, row.invoked))
+            .map(|row| &*row.shard),
+    );
 
     let count_keys = |shards: &BTreeSet<&str>| {
-        let keys = all.iter().filter(|row| shards.contains(&*row.shard)).map(|row| &row.key);
+        let keys = all
+            .iter()
+            .filter(|row| shards.contains(&*row.shard))
+            .map(|row| &row.key);
         keys.collect::<BTreeSet<_>>().len() as u64
     };
     Summary {
-        count: if of_shards.is_empty() { of_cluster.len() } else { of_shards.len() } as u64,
-        longest: outages.iter().map(|outage| outage.end - outage.start).max().unwrap_or(0),
+        count: if of_shards.is_empty() {
+            of_cluster.len()
+        } else {
+            of_shards.len()
+        } as u64,
+        longest: outages
+            .iter()
+            .map(|outage| outage.end - outage.start)
+            .max()
+            .unwrap_or(0),
         is_ongoing: outages.iter().any(|outage| outage.is_ongoing),
         affected_keys: count_keys(&affected),
         keys: count_keys(&asked),
@@ -80,7 +110,8 @@ fn parse_rows(table: &[u8], limits: &Limits) -> Vec<Row> {
         let invoked = fields["invoke_ns"].parse().unwrap();
         let returned = fields["return_ns"].parse().ok();
         let ended = returned.unwrap_or(limits.run_end.max(invoked));
-        let is_answered = fields["outcome"] == "ok" || fields["outcome"] == "fail" && fields["f"] == "cas";
+        let is_answered =
+            fields["outcome"] == "ok" || fields["outcome"] == "fail" && fields["f"] == "cas";
         rows.push(Row {
             is_read: fields["f"] == "read",
             key: fields["key"].clone(),
@@ -88,41 +119,63 @@ fn parse_rows(table: &[u8], limits: &Limits) -> Vec<Row> {
             invoked,
             ended,
             is_answered,
-            is_delayed: returned.is_some() && !is_answered || ended - invoked >= limits.min_duration,
+            is_delayed: returned.is_some() && !is_answered
+                || ended - invoked >= limits.min_duration,
         });
     }
     rows
 }
 
-/// Cuts the run at each invocation and each end, and asks for each slice whether an operation waited in it.
+/// Cuts the run at each invocation and each end, and asks for each slice whether an operation
+/// waited in it.
 fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits) -> Vec<Outage> {
-    let mut times: Vec<u64> =
-        rows.iter().flat_map(|row| [row.invoked, row.ended]).chain([limits.since]).collect();
+    let mut times: Vec<u64> = rows
+        .iter()
+        .flat_map(|row| [row.invoked, row.ended])
+        .chain([limits.since])
+        .collect();
     times.retain(|time| *time >= limits.since);
     times.sort_unstable();
     times.dedup();
 
-    let count_answers =
-        |rows: &[&Row], at| rows.iter().filter(|row| row.is_answered && row.ended <= at).count();
+    let count_answers = |rows: &[&Row], at| {
+        rows.iter()
+            .filter(|row| row.is_answered && row.ended <= at)
+            .count()
+    };
     let mut slices_by_answers: BTreeMap<usize, Vec<[u64; 2]>> = BTreeMap::new();
     for slice in times.windows(2) {
         let at = slice[0];
         let waits = |(index, row): (usize, &&Row)| {
-            row.is_delayed && row.invoked <= at && at < row.ended && count_answers(&rows[index..], at) == 0
+            row.is_delayed
+                && row.invoked <= at
+                && at < row.ended
+                && count_answers(&rows[index..], at) == 0
         };
         if rows.iter().enumerate().any(waits) {
-            slices_by_answers.entry(count_answers(rows, at)).or_default().push([at, slice[1]]);
+            slices_by_answers
+                .entry(count_answers(rows, at))
+                .or_default()
+                .push([at, slice[1]]);
         }
     }
 
     let everything: Vec<&Row> = all.iter().collect();
     let mut outages = Vec::new();
     for (answers, slices) in slices_by_answers {
-        let max_pause = slices.iter().map(|[start, end]| end - start).sum::<u64>().max(1_000_000_000);
+        let max_pause = slices
+            .iter()
+            .map(|[start, end]| end - start)
+            .sum::<u64>()
+            .max(1_000_000_000);
         let mut groups: Vec<Vec<[u64; 2]>> = Vec::new();
         for slice in slices {
-            let continues = |end| slice[0] <= end + max_pause || !has_answer(&everything, end, slice[0]);
-            match groups.last_mut().filter(|group| continues(group.last().unwrap()[1])) {
+            let continues =
+                |end| slice[0] <= end + max_pause || !has_answer(&everything, end, slice[0]);
+            match groups
+                .last_mut()
+                .filter(|group| continues(group.last().unwrap()[1]))
+            {
                 Some(group) => group.push(slice),
                 None => groups.push(vec![slice]),
             }
@@ -131,21 +184,34 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
         for group in groups {
             let start = group[0][0];
             let end = group.last().unwrap()[1];
-            let is_other =
-                |row: &&Row| row.is_read != rows[0].is_read && shard.is_none_or(|own| row.shard == own);
+            let is_other = |row: &&Row| {
+                row.is_read != rows[0].is_read && shard.is_none_or(|own| row.shard == own)
+            };
             let others: Vec<&Row> = all.iter().filter(is_other).collect();
-            let delays: Vec<[u64; 2]> =
-                all.iter().filter(|row| row.is_delayed).map(|row| [row.invoked, row.ended]).collect();
-            let during: Vec<[u64; 2]> =
-                delays.iter().copied().filter(|[from, to]| start <= *to && *from <= end).collect();
+            let delays: Vec<[u64; 2]> = all
+                .iter()
+                .filter(|row| row.is_delayed)
+                .map(|row| [row.invoked, row.ended])
+                .collect();
+            let during: Vec<[u64; 2]> = delays
+                .iter()
+                .copied()
+                .filter(|[from, to]| start <= *to && *from <= end)
+                .collect();
 
-            let is_all_dead = !limits.has_stopped_clients && !has_answer(&everything, end, u64::MAX);
+            let is_all_dead =
+                !limits.has_stopped_clients && !has_answer(&everything, end, u64::MAX);
             let seems_dead = limits.run_end <= end + find_usual_pause(&group)
                 && limits.run_end
                     <= delays.iter().map(|[_, to]| *to).max().unwrap() + find_usual_pause(&during)
                 && (has_answer(&others, start, end) || !has_answer(&others, end, u64::MAX));
-            let is_ongoing = answers == count_answers(rows, u64::MAX) && (is_all_dead || seems_dead);
-            outages.push(Outage { start, end, is_ongoing });
+            let is_ongoing =
+                answers == count_answers(rows, u64::MAX) && (is_all_dead || seems_dead);
+            outages.push(Outage {
+                start,
+                end,
+                is_ongoing,
+            });
         }
     }
     outages.retain(|outage| outage.end - outage.start >= limits.min_duration);
@@ -153,12 +219,16 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
 }
 
 fn has_answer(rows: &[&Row], after: u64, until: u64) -> bool {
-    rows.iter().any(|row| row.is_answered && after < row.ended && row.ended <= until)
+    rows.iter()
+        .any(|row| row.is_answered && after < row.ended && row.ended <= until)
 }
 
 /// `periods` are in the order of their starts.
 fn find_usual_pause(periods: &[[u64; 2]]) -> u64 {
-    let pause =
-        |at: usize| periods[at][0].saturating_sub(periods[..at].iter().map(|[_, end]| *end).max().unwrap());
-    (1..periods.len()).map(|at| 2 * pause(at)).fold(1_000_000_000, u64::max)
+    let pause = |at: usize| {
+        periods[at][0].saturating_sub(periods[..at].iter().map(|[_, end]| *end).max().unwrap())
+    };
+    (1..periods.len())
+        .map(|at| 2 * pause(at))
+        .fold(1_000_000_000, u64::max)
 }

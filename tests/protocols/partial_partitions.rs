@@ -1,5 +1,5 @@
-//! Raft without PreVote and CheckQuorum in four partial partitions that are known to stop clusters. Safety
-//! holds in all of them. With PreVote or CheckQuorum the expected throughput would differ.
+//! Raft without PreVote and CheckQuorum in four partial partitions that are known to stop clusters.
+//! Safety holds in all of them. With PreVote or CheckQuorum the expected throughput would differ.
 
 use std::fs;
 use std::path::Path;
@@ -17,17 +17,35 @@ const PARTITION_END: usize = 12;
 
 /// Outcomes for five seeds, with the number of successful operations in each second.
 fn runs(name: &str) -> Vec<(Outcome, Vec<u64>)> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/raft/partial-{name}.toml"));
+    let path =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/raft/partial-{name}.toml"));
     let text = fs::read(&path).unwrap();
-    let source = Source { path: path.to_str().unwrap(), name: name.to_owned(), text: &text };
-    let scenario = read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)));
+    let source = Source {
+        path: path.to_str().unwrap(),
+        name: name.to_owned(),
+        text: &text,
+    };
+    let scenario =
+        read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)));
     let run = |seed| {
         let outcome = registry::run(&scenario, Seed(seed), &mut ());
-        assert_eq!(outcome.verdict, Verdict::Valid, "{name} seed {seed}: {:?}", outcome.checks);
+        assert_eq!(
+            outcome.verdict,
+            Verdict::Valid,
+            "{name} seed {seed}: {:?}",
+            outcome.checks
+        );
         let mut by_second = vec![0; 20];
-        let done = outcome.history.events.iter().filter(|event| event.kind == Kind::Ok);
+        let done = outcome
+            .history
+            .events
+            .iter()
+            .filter(|event| event.kind == Kind::Ok);
         done.for_each(|event| by_second[event.time.unwrap().as_ns() as usize / 1_000_000_000] += 1);
-        println!("{name} seed {seed}: {} terms, {by_second:?}", outcome.leader_terms);
+        println!(
+            "{name} seed {seed}: {} terms, {by_second:?}",
+            outcome.leader_terms
+        );
         // The cluster recovers within 2 s after the partition heals.
         assert!(
             by_second[PARTITION_END + 2..].iter().all(|ok| *ok > 400),
@@ -41,18 +59,30 @@ fn runs(name: &str) -> Vec<(Outcome, Vec<u64>)> {
 #[test]
 fn mesh_partition_deposes_leaders_repeatedly() {
     for (outcome, by_second) in runs("mesh") {
-        assert!(outcome.protocol_events.leaders_deposed >= 12, "{}", outcome.protocol_events.leaders_deposed);
+        assert!(
+            outcome.protocol_events.leaders_deposed >= 12,
+            "{}",
+            outcome.protocol_events.leaders_deposed
+        );
         let during: u64 = by_second[PARTITION_START..PARTITION_END].iter().sum();
-        assert!((1_000..4_000).contains(&during), "expected about half of the normal throughput: {during}");
+        assert!(
+            (1_000..4_000).contains(&during),
+            "expected about half of the normal throughput: {during}"
+        );
     }
 }
 
 #[test]
 fn hub_node_deposes_a_leader_without_quorum() {
     for (_, by_second) in runs("quorum-loss") {
-        assert!(by_second[PARTITION_START] < 400, "the old leader has no quorum at first: {by_second:?}");
         assert!(
-            by_second[PARTITION_START + 2..PARTITION_END].iter().all(|ok| *ok > 400),
+            by_second[PARTITION_START] < 400,
+            "the old leader has no quorum at first: {by_second:?}"
+        );
+        assert!(
+            by_second[PARTITION_START + 2..PARTITION_END]
+                .iter()
+                .all(|ok| *ok > 400),
             "the new leader commits: {by_second:?}"
         );
     }
@@ -61,7 +91,12 @@ fn hub_node_deposes_a_leader_without_quorum() {
 #[test]
 fn no_leader_if_the_node_with_quorum_has_a_stale_log() {
     for (_, by_second) in runs("constrained") {
-        assert!(by_second[PARTITION_START + 1..PARTITION_END].iter().all(|ok| *ok == 0), "{by_second:?}");
+        assert!(
+            by_second[PARTITION_START + 1..PARTITION_END]
+                .iter()
+                .all(|ok| *ok == 0),
+            "{by_second:?}"
+        );
     }
 }
 
@@ -73,6 +108,11 @@ fn chain_partition_moves_leadership_to_the_middle() {
             by_second[PARTITION_START] < 480,
             "the leader at the end of the chain is deposed: {by_second:?}"
         );
-        assert!(by_second[PARTITION_START + 4..PARTITION_END].iter().all(|ok| *ok > 400), "{by_second:?}");
+        assert!(
+            by_second[PARTITION_START + 4..PARTITION_END]
+                .iter()
+                .all(|ok| *ok > 400),
+            "{by_second:?}"
+        );
     }
 }

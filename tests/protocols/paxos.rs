@@ -11,9 +11,15 @@ use atropos::run::{Outcome, TraceLine, Watcher};
 use atropos::scenario::{Reader, Scenario, Source};
 
 fn scenario(file: &str, set: &[String]) -> Scenario {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(file);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("scenarios")
+        .join(file);
     let text = fs::read(&path).unwrap();
-    let source = Source { path: path.to_str().unwrap(), name: file.to_owned(), text: &text };
+    let source = Source {
+        path: path.to_str().unwrap(),
+        name: file.to_owned(),
+        text: &text,
+    };
     let specs = registry::specs();
     let read = Reader::new(&specs).set(set).read(source);
     read.unwrap_or_else(|found| panic!("{}", found.render(false)))
@@ -57,7 +63,8 @@ fn rooms(n: u32, learning: &str) -> Vec<String> {
     ]
 }
 
-/// Each of the two phases takes a round trip, for both ways of learning. The client has no latency to the proposer.
+/// Each of the two phases takes a round trip, for both ways of learning. The client has no latency
+/// to the proposer.
 #[test]
 fn decision_takes_four_message_delays() {
     for n in [3, 5, 7, 9] {
@@ -67,12 +74,19 @@ fn decision_takes_four_message_delays() {
             let outcome = registry::run(&scenario, Seed(0), &mut messages);
             let took = latencies(&outcome);
             assert!(took.len() > 400, "{} decisions", took.len());
-            assert!(took.iter().all(|ms| (ms - 40.0).abs() < 1e-9), "n={n} {learning}: {took:?}");
+            assert!(
+                took.iter().all(|ms| (ms - 40.0).abs() < 1e-9),
+                "n={n} {learning}: {took:?}"
+            );
             // The run can end before the last decision has reached all learners.
             let (others, decisions) = (u64::from(n) - 1, took.len() as u64);
-            let each = if learning == "all" { others * (others + 4) } else { 5 * others };
-            let expected =
-                each * decisions - if learning == "all" { 0 } else { others }..=each * (decisions + 1);
+            let each = if learning == "all" {
+                others * (others + 4)
+            } else {
+                5 * others
+            };
+            let expected = each * decisions - if learning == "all" { 0 } else { others }
+                ..=each * (decisions + 1);
             assert!(
                 expected.contains(&messages.0),
                 "n={n} {learning}: {} messages, {expected:?}",
@@ -82,7 +96,8 @@ fn decision_takes_four_message_delays() {
     }
 }
 
-/// With two of five nodes crashed, a quorum of four is unavailable in either phase. Quorums of three are available.
+/// With two of five nodes crashed, a quorum of four is unavailable in either phase. Quorums of
+/// three are available.
 #[test]
 fn decisions_need_the_quorums_of_both_phases() {
     let decided = |phase1: u32| {

@@ -1,5 +1,5 @@
-//! Bounds of primary/secondary replication: failover time, lag of asynchronous secondaries, and the writes that an
-//! asynchronous failover loses.
+//! Bounds of primary/secondary replication: failover time, lag of asynchronous secondaries, and the
+//! writes that an asynchronous failover loses.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,11 @@ use atropos::scenario::{Scenario, Source, read};
 use atropos::sweep::{Interrupt, run_guarded};
 
 fn parse_scenario(text: &str) -> Scenario {
-    let source = Source { path: "copies.toml", name: "copies".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "copies.toml",
+        name: "copies".to_owned(),
+        text: text.as_bytes(),
+    };
     read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)))
 }
 
@@ -24,8 +28,8 @@ fn ms(ms: u64) -> SimDuration {
     SimDuration::from_ms(ms)
 }
 
-/// The grace period starts with the last heartbeat, at most one interval before the crash. The supervisors then need
-/// one check, one compare-and-swap and one message.
+/// The grace period starts with the last heartbeat, at most one interval before the crash. The
+/// supervisors then need one check, one compare-and-swap and one message.
 #[test]
 fn failover_time_is_about_the_grace_period() {
     for (form, times, [heartbeat, grace, supervision]) in [
@@ -46,9 +50,14 @@ fn failover_time_is_about_the_grace_period() {
             );
             let election = run(&scenario, seed, &mut ()).election.unwrap();
             assert!(election.after_crash);
-            let took = election.elected.unwrap_or_else(|| panic!("{form}, seed {seed}: no new primary"));
+            let took = election
+                .elected
+                .unwrap_or_else(|| panic!("{form}, seed {seed}: no new primary"));
             assert!(took > ms(grace - heartbeat), "{form}, seed {seed}: {took}");
-            assert!(took <= ms(grace + 3 * supervision), "{form}, seed {seed}: {took}");
+            assert!(
+                took <= ms(grace + 3 * supervision),
+                "{form}, seed {seed}: {took}"
+            );
             (shortest, longest) = (shortest.min(took), longest.max(took));
         }
         assert!(longest > shortest + ms(100), "{form}: always {shortest}");
@@ -64,7 +73,8 @@ impl Watcher for LastDigest {
     }
 }
 
-/// The planted bug breaks an assertion of the protocol, and the run keeps its results up to this event.
+/// The planted bug breaks an assertion of the protocol, and the run keeps its results up to this
+/// event.
 #[test]
 fn restarted_secondary_cannot_join_in_sync_set_early() {
     let scenario = "protocol = \"primary-secondary\"\nnodes = 6\nduration = \"20s\"\n\
@@ -73,18 +83,42 @@ fn restarted_secondary_cannot_join_in_sync_set_early() {
                     [[faults]]\nkind = \"crash\"\ntarget = 2\nat = \"6s\"\nfor = \"8s\"\n";
     let interrupt = Interrupt::default();
     let mut last = LastDigest(Digest::new());
-    let outcome =
-        run_guarded(registry::run, &parse_scenario(scenario), Seed(1), &mut last, &interrupt).unwrap();
-    assert_eq!(outcome.digest, last.0, "the digest contains only the events before the panic");
+    let outcome = run_guarded(
+        registry::run,
+        &parse_scenario(scenario),
+        Seed(1),
+        &mut last,
+        &interrupt,
+    )
+    .unwrap();
+    assert_eq!(
+        outcome.digest, last.0,
+        "the digest contains only the events before the panic"
+    );
     let violation = outcome.violation().unwrap();
     let reason = violation.detail.as_ref().unwrap();
-    assert!(reason.contains("a secondary joins the in-sync set only if it has every entry"), "{reason}");
-    assert!(reason.contains(", while handling ") && violation.at == Some(outcome.ended), "{reason}");
-    assert!(outcome.counters.crashes == 1 && outcome.operations.ok > 0 && !outcome.history.events.is_empty());
+    assert!(
+        reason.contains("a secondary joins the in-sync set only if it has every entry"),
+        "{reason}"
+    );
+    assert!(
+        reason.contains(", while handling ") && violation.at == Some(outcome.ended),
+        "{reason}"
+    );
+    assert!(
+        outcome.counters.crashes == 1
+            && outcome.operations.ok > 0
+            && !outcome.history.events.is_empty()
+    );
 }
 
-const SHORT_TIMEOUTS: &str = "heartbeat_interval = \"200ms\"\nsupervision_interval = \"300ms\"\nok_threshold = \"1s\"\n\
-    grace = \"3s\"\nfirst_grace = \"6s\"\nsupervisor_timeout_min = \"300ms\"\nsupervisor_timeout_max = \"600ms\"";
+const SHORT_TIMEOUTS: &str = "heartbeat_interval = \"200ms\"\n\
+     supervision_interval = \"300ms\"\n\
+     ok_threshold = \"1s\"\n\
+     grace = \"3s\"\n\
+     first_grace = \"6s\"\n\
+     supervisor_timeout_min = \"300ms\"\n\
+     supervisor_timeout_max = \"600ms\"";
 
 /// When the first primary committed each entry, and when each replica applied it.
 #[derive(Default)]
@@ -96,7 +130,10 @@ struct ReplicationTimes {
 
 fn number(text: &str, name: &str) -> Option<u64> {
     let rest = &text[text.find(name)? + name.len()..];
-    rest.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()
+    rest.split(|letter: char| !letter.is_ascii_digit())
+        .next()?
+        .parse()
+        .ok()
 }
 
 impl Watcher for ReplicationTimes {
@@ -123,42 +160,72 @@ impl Watcher for ReplicationTimes {
 
 #[test]
 fn asynchronous_replication_lag_is_bounded() {
-    for (transport, poll, wait) in
-        [("poll", [100, 400], 400), ("poll", [20, 50], 50), ("push", [100, 400], 0)]
-    {
+    for (transport, poll, wait) in [
+        ("poll", [100, 400], 400),
+        ("poll", [20, 50], 50),
+        ("push", [100, 400], 0),
+    ] {
         let [min, max] = poll;
         let poll = match transport {
             "poll" => format!("poll_min = \"{min}ms\"\npoll_max = \"{max}ms\""),
             _ => String::new(),
         };
         let scenario = format!(
-            "protocol = \"primary-secondary\"\nnodes = 3\nduration = \"20s\"\n\
-             [primary-secondary]\nsupervisors = 0\nform = \"asynchronous\"\ntransport = \"{transport}\"\n{poll}\n\
-             [network]\nlatency = {{ uniform = [\"1ms\", \"3ms\"] }}\n\
-             [disk]\nsync = {{ uniform = [\"1ms\", \"2ms\"] }}\n\
-             [clients]\ncount = 2\nthink = {{ exponential = {{ min = \"10ms\", mean = \"150ms\" }} }}\n"
+            "protocol = \"primary-secondary\"\n\
+             nodes = 3\n\
+             duration = \"20s\"\n\
+             [primary-secondary]\n\
+             supervisors = 0\n\
+             form = \"asynchronous\"\n\
+             transport = \"{transport}\"\n\
+             {poll}\n\
+             [network]\n\
+             latency = {{ uniform = [\"1ms\", \"3ms\"] }}\n\
+             [disk]\n\
+             sync = {{ uniform = [\"1ms\", \"2ms\"] }}\n\
+             [clients]\n\
+             count = 2\n\
+             think = {{ exponential = {{ min = \"10ms\", mean = \"150ms\" }} }}\n"
         );
         let mut times = ReplicationTimes::default();
         assert_eq!(run(&scenario, 7, &mut times).verdict, Verdict::Valid);
         let mut longest = SimDuration::ZERO;
         for ((node, index), at) in &times.applied {
-            let Some(committed) = times.committed.get(index).filter(|_| node != "n0") else { continue };
+            let Some(committed) = times.committed.get(index).filter(|_| node != "n0") else {
+                continue;
+            };
             let lag = at.since(*committed);
-            // Request and response take up to 3 ms each. A write to disk takes up to 2 ms, and may have to wait for the
-            // previous one. With push, secondaries learn the commit index one round later.
-            let bound = ms(wait + 2 * 3 + 2 * 2) + if wait == 0 { ms(100) } else { SimDuration::ZERO };
-            assert!(lag <= bound, "{transport}: {node} applied {index} {lag} late");
+            // Request and response take up to 3 ms each. A write to disk takes up to 2 ms, and may
+            // have to wait for the previous one. With push, secondaries learn the commit index one
+            // round later.
+            let bound = ms(wait + 2 * 3 + 2 * 2)
+                + if wait == 0 {
+                    ms(100)
+                } else {
+                    SimDuration::ZERO
+                };
+            assert!(
+                lag <= bound,
+                "{transport}: {node} applied {index} {lag} late"
+            );
             longest = longest.max(lag);
         }
-        assert!(times.applied.len() > 100 && longest >= ms(wait / 2), "{transport}: {longest}");
+        assert!(
+            times.applied.len() > 100 && longest >= ms(wait / 2),
+            "{transport}: {longest}"
+        );
     }
 }
 
-/// For each acknowledged write: the time of the response, and whether the final read returned its value.
+/// For each acknowledged write: the time of the response, and whether the final read returned its
+/// value.
 fn acknowledged(history: &History) -> Vec<(SimTime, bool)> {
     let operations = history.operations().unwrap();
     let writes = |key: &Value| {
-        operations.iter().filter(|one| one.f == Function::Write && one.key.as_ref() == Some(key)).count()
+        operations
+            .iter()
+            .filter(|one| one.f == Function::Write && one.key.as_ref() == Some(key))
+            .count()
     };
     let last_read = |key: &Value| {
         let is_read = |f: &Function| *f == Function::Read;
@@ -169,7 +236,10 @@ fn acknowledged(history: &History) -> Vec<(SimTime, bool)> {
             .map(|one| one.output.clone())
     };
     let mut found = Vec::new();
-    for one in operations.iter().filter(|one| one.f == Function::Write && one.outcome == Completion::Ok) {
+    for one in operations
+        .iter()
+        .filter(|one| one.f == Function::Write && one.outcome == Completion::Ok)
+    {
         let key = one.key.as_ref().unwrap();
         // The final read cannot show a value that was overwritten.
         if writes(key) == 1 {
@@ -188,30 +258,80 @@ fn asynchronous_failover_loses_only_writes_within_the_lag() {
     let mut total_lost = 0;
     for seed in 0..40 {
         let scenario = format!(
-            "protocol = \"primary-secondary\"\nnodes = 6\nduration = \"20s\"\n\
-             [network]\nlatency = \"1ms\"\n[disk]\nsync = {{ uniform = [\"0.2ms\", \"1ms\"] }}\n\
-             [primary-secondary]\nform = \"asynchronous\"\ntransport = \"poll\"\npoll_min = \"100ms\"\n\
-             poll_max = \"400ms\"\n{SHORT_TIMEOUTS}\n\
-             [clients]\ncount = 5\nthink = \"20ms\"\nkeys = 1500\nreads = 0\ncas = 0\nuntil = \"10s\"\nread_back = true\n\
-             [[faults]]\nkind = \"crash\"\ntarget = 0\nat = \"5s\"\n\
-             [[faults]]\nkind = \"restart\"\ntarget = 0\nat = \"9s\"\n\
-             [check]\nlevels = [\"durability\", \"convergence\"]\n\
-             [[expect]]\ncheck = \"convergence\"\nverdict = \"valid\"\n"
+            "protocol = \"primary-secondary\"\n\
+             nodes = 6\n\
+             duration = \"20s\"\n\
+             [network]\n\
+             latency = \"1ms\"\n\
+             [disk]\n\
+             sync = {{ uniform = [\"0.2ms\", \"1ms\"] }}\n\
+             [primary-secondary]\n\
+             form = \"asynchronous\"\n\
+             transport = \"poll\"\n\
+             poll_min = \"100ms\"\n\
+             poll_max = \"400ms\"\n\
+             {SHORT_TIMEOUTS}\n\
+             [clients]\n\
+             count = 5\n\
+             think = \"20ms\"\n\
+             keys = 1500\n\
+             reads = 0\n\
+             cas = 0\n\
+             until = \"10s\"\n\
+             read_back = true\n\
+             [[faults]]\n\
+             kind = \"crash\"\n\
+             target = 0\n\
+             at = \"5s\"\n\
+             [[faults]]\n\
+             kind = \"restart\"\n\
+             target = 0\n\
+             at = \"9s\"\n\
+             [check]\n\
+             levels = [\"durability\", \"convergence\"]\n\
+             [[expect]]\n\
+             check = \"convergence\"\n\
+             verdict = \"valid\"\n"
         );
         let outcome = run(&scenario, seed, &mut ());
-        let converged = outcome.checks.iter().find(|check| check.name == "convergence").unwrap();
-        assert_eq!(converged.verdict, Verdict::Valid, "seed {seed}: {:?}", converged.detail);
+        let converged = outcome
+            .checks
+            .iter()
+            .find(|check| check.name == "convergence")
+            .unwrap();
+        assert_eq!(
+            converged.verdict,
+            Verdict::Valid,
+            "seed {seed}: {:?}",
+            converged.detail
+        );
         let crashed = SimTime::ZERO + crash;
         let found = acknowledged(&outcome.history);
         let old = |(at, _): &&(SimTime, bool)| *at <= crashed + ms(1);
-        let surviving: Vec<_> = found.iter().filter(old).filter(|(_, there)| *there).collect();
+        let surviving: Vec<_> = found
+            .iter()
+            .filter(old)
+            .filter(|(_, there)| *there)
+            .collect();
         let lost: Vec<_> = found.iter().filter(|(_, there)| !there).collect();
         assert!(surviving.len() > 300, "seed {seed}: {}", surviving.len());
         // The old primary acknowledged writes in log order, and the log of the new one is a prefix.
         if let (Some(first), Some(last)) = (lost.first(), surviving.last()) {
-            assert!(last.0 <= first.0, "seed {seed}: {} survived and {} is lost", last.0, first.0);
-            assert!(crashed.since(first.0) <= lag, "seed {seed}: {} is lost, {crash} crashed", first.0);
-            assert!(lost.iter().all(|one| one.0 <= crashed + ms(1)), "seed {seed}: lost after the crash");
+            assert!(
+                last.0 <= first.0,
+                "seed {seed}: {} survived and {} is lost",
+                last.0,
+                first.0
+            );
+            assert!(
+                crashed.since(first.0) <= lag,
+                "seed {seed}: {} is lost, {crash} crashed",
+                first.0
+            );
+            assert!(
+                lost.iter().all(|one| one.0 <= crashed + ms(1)),
+                "seed {seed}: lost after the crash"
+            );
         }
         total_lost += lost.len();
     }

@@ -2,7 +2,10 @@
 //!
 //! `ATROPOS_BLESS=1` rewrites them. Review the diff.
 
-#![expect(clippy::disallowed_methods, reason = "`ATROPOS_BLESS` updates the golden files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "`ATROPOS_BLESS` updates the golden files"
+)]
 
 use std::fmt::Write as _;
 use std::fs;
@@ -28,7 +31,11 @@ pub(crate) struct Told {
 }
 
 fn scenario(text: &str) -> Scenario {
-    let source = Source { path: "test.toml", name: "test".to_owned(), text: text.as_bytes() };
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
     read(source, &registry::specs()).unwrap_or_else(|found| panic!("{}", found.render(false)))
 }
 
@@ -42,8 +49,22 @@ impl Watcher for Transcript {
     fn traces(&self) -> bool {
         true
     }
-    fn on_line(&mut self, TraceLine { time, kind, place, text, .. }: TraceLine) {
-        let Told { from_ms, kinds, without, .. } = self.selection;
+    fn on_line(
+        &mut self,
+        TraceLine {
+            time,
+            kind,
+            place,
+            text,
+            ..
+        }: TraceLine,
+    ) {
+        let Told {
+            from_ms,
+            kinds,
+            without,
+            ..
+        } = self.selection;
         let is_selected = time.since(SimTime::ZERO).as_ns() >= from_ms * 1_000_000
             && kinds.contains(&kind)
             && !without.iter().any(|word| text.contains(word));
@@ -53,15 +74,25 @@ impl Watcher for Transcript {
     }
 }
 
-/// Runs the scenario `text` and compares the trace lines that `selection` selects with the golden file `name`.
+/// Runs the scenario `text` and compares the trace lines that `selection` selects with the golden
+/// file `name`.
 pub(crate) fn transcript(name: &str, selection: Told, text: &str) {
-    let mut watcher = Transcript { selection, text: String::new() };
+    let mut watcher = Transcript {
+        selection,
+        text: String::new(),
+    };
     let outcome = registry::run(&scenario(text), Seed(selection.seed), &mut watcher);
     assert_ne!(outcome.verdict, Verdict::Invalid);
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/golden")
+        .join(name);
     if std::env::var("ATROPOS_BLESS").is_ok() {
         fs::write(&path, &watcher.text).unwrap();
     }
     let golden = fs::read_to_string(&path).unwrap_or_default();
-    assert!(golden == watcher.text, "{name} has changed; it is now:\n{}", watcher.text);
+    assert!(
+        golden == watcher.text,
+        "{name} has changed; it is now:\n{}",
+        watcher.text
+    );
 }

@@ -1,6 +1,7 @@
 //! The invalid scenarios of `tests/broken/` that the JSON schema accepts.
 
-/// A schema cannot detect errors in other files, or conflicts between values. Names without a file are ignored.
+/// A schema cannot detect errors in other files, or conflicts between values. Names without a file
+/// are ignored.
 pub(crate) const ACCEPTED_BY_SCHEMA: &[&str] = &[
     // The error is in another file.
     "empirical-counts.toml",
@@ -88,7 +89,8 @@ pub(crate) const ACCEPTED_BY_SCHEMA: &[&str] = &[
     "topology-without-nodes.toml",
     "topology-zone-without-region.toml",
     "uniform-backwards.toml",
-    // JSON has one type for integers and floats, and TOML has two. The other files have conflicts between values.
+    // JSON has one type for integers and floats, and TOML has two. The other files have conflicts
+    // between values.
     "type-count-fraction.toml",
     "type-text.toml",
     "liveness-core-alone.toml",

@@ -16,10 +16,19 @@ use atropos::timeline::Timeline;
 use serde_json::Value;
 
 fn record(registry: &Registry, text: &str) -> (Outcome, Timeline) {
-    let source = Source { path: "test.toml", name: "test".into(), text: text.as_bytes() };
+    let source = Source {
+        path: "test.toml",
+        name: "test".into(),
+        text: text.as_bytes(),
+    };
     let scenario = read(source, &registry.specs()).unwrap();
-    let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| registry.run(scenario, seed, watcher);
-    (run(&scenario, scenario.seed, &mut ()), Timeline::record(run, &scenario, scenario.seed))
+    let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+        registry.run(scenario, seed, watcher)
+    };
+    (
+        run(&scenario, scenario.seed, &mut ()),
+        Timeline::record(run, &scenario, scenario.seed),
+    )
 }
 
 fn find_script<'a>(page: &'a str, id: &str) -> &'a str {
@@ -34,15 +43,26 @@ fn read_summary(page: &str) -> Value {
 fn list_sentences(page: &str) -> Vec<String> {
     let summary = read_summary(page);
     let sentences = summary["sentences"].as_array().unwrap().iter();
-    sentences.map(|sentence| sentence["text"].as_str().unwrap().to_owned()).collect()
+    sentences
+        .map(|sentence| sentence["text"].as_str().unwrap().to_owned())
+        .collect()
 }
 
 fn read_columns(page: &str) -> Value {
     const ALPHABET: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let digits: Vec<usize> = find_script(page, "columns").chars().filter_map(|c| ALPHABET.find(c)).collect();
+    let digits: Vec<usize> = find_script(page, "columns")
+        .chars()
+        .filter_map(|c| ALPHABET.find(c))
+        .collect();
     let bytes = digits.chunks(4).flat_map(|group| {
-        let bits = group.iter().zip([18, 12, 6, 0]).fold(0, |bits, (digit, shift)| bits | digit << shift);
-        [16, 8, 0].map(|shift| (bits >> shift) as u8).into_iter().take(group.len() - 1)
+        let bits = group
+            .iter()
+            .zip([18, 12, 6, 0])
+            .fold(0, |bits, (digit, shift)| bits | digit << shift);
+        [16, 8, 0]
+            .map(|shift| (bits >> shift) as u8)
+            .into_iter()
+            .take(group.len() - 1)
     });
     let json = miniz_oxide::inflate::decompress_to_vec_zlib(&bytes.collect::<Vec<u8>>()).unwrap();
     serde_json::from_slice(&json).unwrap()

@@ -28,7 +28,12 @@ struct Token(u64);
 
 impl fmt::Debug for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Token({}){}", self.0, if self.0 == 10 { MARKUP } else { "" })
+        write!(
+            f,
+            "Token({}){}",
+            self.0,
+            if self.0 == 10 { MARKUP } else { "" }
+        )
     }
 }
 
@@ -66,7 +71,10 @@ impl Process for Ring {
     fn on_request(&mut self, _: ClientId, _: RequestId, (): (), _: &mut Context<Self>) {}
 }
 
-const UNIQUE: CheckSpec = CheckSpec { name: "unique-tickets", doc: "Each ticket is issued once." };
+const UNIQUE: CheckSpec = CheckSpec {
+    name: "unique-tickets",
+    doc: "Each ticket is issued once.",
+};
 
 struct TicketMonitor(u64, Violations);
 
@@ -76,7 +84,11 @@ impl Monitor<Issued> for TicketMonitor {
         self.1.record_if_violated(
             at,
             UNIQUE,
-            if is_new { Ok(()) } else { Err(format!("{node} repeats {ticket}")) },
+            if is_new {
+                Ok(())
+            } else {
+                Err(format!("{node} repeats {ticket}"))
+            },
         );
     }
 
@@ -112,25 +124,40 @@ impl Monitor<Issued> for ExactMonitor {
 
 fn run_with_evidence(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let simulation = Simulation::<Ring, _, _>::new(Bug::RepeatsTicketAt(seed.0));
-    simulation.with_monitor(ExactMonitor::default()).run(scenario, seed, watcher)
+    simulation
+        .with_monitor(ExactMonitor::default())
+        .run(scenario, seed, watcher)
 }
 
 /// The seed is the count at which the bug occurs.
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let bug =
-        if scenario.protocol == "panics" { Bug::PanicsAt(seed.0) } else { Bug::RepeatsTicketAt(seed.0) };
+    let bug = if scenario.protocol == "panics" {
+        Bug::PanicsAt(seed.0)
+    } else {
+        Bug::RepeatsTicketAt(seed.0)
+    };
     let monitor = TicketMonitor(0, Violations::new(&[UNIQUE]));
-    Simulation::<Ring, _, _>::new(bug).with_monitor(monitor).run(scenario, seed, watcher)
+    Simulation::<Ring, _, _>::new(bug)
+        .with_monitor(monitor)
+        .run(scenario, seed, watcher)
 }
 
 fn create_registry() -> Registry {
     ["repeats", "panics"]
         .into_iter()
-        .fold(Registry::builtin(), |all, name| all.with(Protocol::new(name, "A ring.", run)))
+        .fold(Registry::builtin(), |all, name| {
+            all.with(Protocol::new(name, "A ring.", run))
+        })
 }
 
 fn format_scenario(protocol: &str, count: u64) -> String {
-    format!("protocol = '{protocol}'\nnodes = 3\nduration = '1000s'\nseed = {count}\nnetwork.latency = '1ms'")
+    format!(
+        "protocol = '{protocol}'\n\
+         nodes = 3\n\
+         duration = '1000s'\n\
+         seed = {count}\n\
+         network.latency = '1ms'"
+    )
 }
 
 #[test]
@@ -141,7 +168,11 @@ fn own_invariant_is_explained_by_its_clashes() {
     let cause = outcome.cause().unwrap();
     assert_eq!(cause.name_failure_kind(), "unique-tickets/issued-twice");
     assert_eq!(cause.nodes, [NodeId(2), NodeId(1)]);
-    assert_eq!(cause.clashes, [], "only the recording run keeps observations");
+    assert_eq!(
+        cause.clashes,
+        [],
+        "only the recording run keeps observations"
+    );
 
     let expected = [
         "`unique-tickets` is violated: see ticket 6.",
@@ -163,9 +194,15 @@ fn violation_without_evidence_shows_only_its_observation() {
     let (outcome, timeline) = record(&create_registry(), &format_scenario("repeats", 7));
     let lines = timeline.explain_failure(&outcome);
 
-    assert_eq!(outcome.cause().unwrap().name_failure_kind(), "unique-tickets/unique-tickets");
+    assert_eq!(
+        outcome.cause().unwrap().name_failure_kind(),
+        "unique-tickets/unique-tickets"
+    );
     assert_eq!(lines[0], "`unique-tickets` is violated: n1 repeats 2.");
-    assert_eq!(lines[1], "  1. n1 reported `Issued(2)` at 0.007s. This observation violates the invariant.");
+    assert_eq!(
+        lines[1],
+        "  1. n1 reported `Issued(2)` at 0.007s. This observation violates the invariant."
+    );
 }
 
 #[test]
@@ -180,22 +217,44 @@ fn declared_check_that_no_monitor_reports_is_unknown() {
         let simulation = Simulation::<Ring, _, _>::new(Bug::RepeatsTicketAt(u64::MAX));
         let violations = match seed.0 {
             0 => return simulation.run(scenario, seed, watcher),
-            1 => return simulation.with_monitor(WithoutViolations).run(scenario, seed, watcher),
+            1 => {
+                return simulation
+                    .with_monitor(WithoutViolations)
+                    .run(scenario, seed, watcher);
+            }
             2 => Violations::new(&[UNIQUE]),
             _ => Violations::only(&[]),
         };
-        simulation.with_monitor(TicketMonitor(0, violations)).run(scenario, seed, watcher)
+        simulation
+            .with_monitor(TicketMonitor(0, violations))
+            .run(scenario, seed, watcher)
     }
 
-    let registry = Registry::builtin().with(Protocol::new("ring", "A ring.", run).with_checks(&[UNIQUE]));
+    let registry =
+        Registry::builtin().with(Protocol::new("ring", "A ring.", run).with_checks(&[UNIQUE]));
     let checks = [0, 1, 2, 3].map(|seed| {
-        let (outcome, _) =
-            record(&registry, &format!("protocol = 'ring'\nnodes = 3\nduration = '9ms'\nseed = {seed}"));
-        outcome.checks.into_iter().find(|check| check.name == UNIQUE.name)
+        let (outcome, _) = record(
+            &registry,
+            &format!("protocol = 'ring'\nnodes = 3\nduration = '9ms'\nseed = {seed}"),
+        );
+        outcome
+            .checks
+            .into_iter()
+            .find(|check| check.name == UNIQUE.name)
     });
 
-    let verdicts = checks.each_ref().map(|check| check.as_ref().map(|check| check.verdict));
-    assert_eq!(verdicts, [Some(Verdict::Unknown), Some(Verdict::Unknown), Some(Verdict::Valid), None]);
+    let verdicts = checks
+        .each_ref()
+        .map(|check| check.as_ref().map(|check| check.verdict));
+    assert_eq!(
+        verdicts,
+        [
+            Some(Verdict::Unknown),
+            Some(Verdict::Unknown),
+            Some(Verdict::Valid),
+            None
+        ]
+    );
     let remedy = checks[1].as_ref().unwrap().detail.as_ref().unwrap();
     assert!(remedy.contains("`Monitor::violations`"), "{remedy}");
 }
@@ -203,7 +262,11 @@ fn declared_check_that_no_monitor_reports_is_unknown() {
 #[test]
 fn panic_is_explained_by_the_last_messages() {
     let (registry, text) = (create_registry(), format_scenario("panics", 5));
-    let source = Source { path: "test.toml", name: "test".into(), text: text.as_bytes() };
+    let source = Source {
+        path: "test.toml",
+        name: "test".into(),
+        text: text.as_bytes(),
+    };
     let scenario = read(source, &registry.specs()).unwrap();
     let outcome = run_guarded(run, &scenario, Seed(5), &mut (), &Interrupt::default()).unwrap();
     let lines = Timeline::record(run, &scenario, Seed(5)).explain_failure(&outcome);
@@ -213,34 +276,70 @@ fn panic_is_explained_by_the_last_messages() {
     );
     assert_eq!(lines[1], "  1. The last handler ran on n2, at 0.005s.");
     assert_eq!(lines[2], "    n2 had last reported `Issued(2)`, at 0.002s.");
-    assert_eq!(lines.last().unwrap(), "    At 0.005s, n2 received `Token(5)` from n1.");
+    assert_eq!(
+        lines.last().unwrap(),
+        "    At 0.005s, n2 received `Token(5)` from n1."
+    );
 }
 
 #[test]
 fn texts_of_users_are_neither_markup_nor_line_breaks() {
     let (mut outcome, timeline) = record(&create_registry(), &format_scenario("repeats", 10));
     let lines = timeline.explain_failure(&outcome);
-    assert!(lines.last().unwrap().contains(r"onerror=alert(1)>\u{2028}\n\u{1b}[31m"), "{lines:#?}");
+    assert!(
+        lines
+            .last()
+            .unwrap()
+            .contains(r"onerror=alert(1)>\u{2028}\n\u{1b}[31m"),
+        "{lines:#?}"
+    );
     outcome.scenario = MARKUP.to_owned();
     let sections = vec![(MARKUP.to_owned(), vec![MARKUP.to_owned()])];
-    let page =
-        timeline.render_page(&outcome, &PageNotes { sections, failure_share: vec![(SimTime::ZERO, 0.5)] });
+    let page = timeline.render_page(
+        &outcome,
+        &PageNotes {
+            sections,
+            failure_share: vec![(SimTime::ZERO, 0.5)],
+        },
+    );
     assert!(!page.contains("<img") && !page.contains("<!--"));
     let summary = read_summary(&page);
-    assert_eq!([&summary["title"], &summary["sections"][0][1][0]], [MARKUP; 2]);
+    assert_eq!(
+        [&summary["title"], &summary["sections"][0][1][0]],
+        [MARKUP; 2]
+    );
     assert_eq!(summary["failureShare"][0][1], 0.5);
     let mut log = Vec::new();
     timeline.write_shiviz_log(&mut log).unwrap();
-    assert_eq!(super::traces::check_shiviz_log(&String::from_utf8(log).unwrap()), 10);
+    assert_eq!(
+        super::traces::check_shiviz_log(&String::from_utf8(log).unwrap()),
+        10
+    );
 }
 
 #[test]
 fn page_of_a_long_run_contains_the_failure() {
-    let (outcome, timeline) = record(&create_registry(), &format_scenario("repeats", MAX_EVENTS + 50_000));
+    let (outcome, timeline) = record(
+        &create_registry(),
+        &format_scenario("repeats", MAX_EVENTS + 50_000),
+    );
     let page = timeline.render_page(&outcome, &PageNotes::default());
     let summary = read_summary(&page);
-    assert!(summary["start"].as_u64() > Some(50_000_000_000), "{summary}");
-    assert_eq!([&summary["end"], &summary["failedAt"]], [550_000_000_000_u64; 2]);
-    assert!(summary["facts"].to_string().contains("the page is limited to 500000 events"));
-    assert_eq!(list_sentences(&page).last().unwrap(), "At 550s, n1 received `Token(550000)` from n0.");
+    assert!(
+        summary["start"].as_u64() > Some(50_000_000_000),
+        "{summary}"
+    );
+    assert_eq!(
+        [&summary["end"], &summary["failedAt"]],
+        [550_000_000_000_u64; 2]
+    );
+    assert!(
+        summary["facts"]
+            .to_string()
+            .contains("the page is limited to 500000 events")
+    );
+    assert_eq!(
+        list_sentences(&page).last().unwrap(),
+        "At 550s, n1 received `Token(550000)` from n0."
+    );
 }

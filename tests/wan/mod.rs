@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// Measured round-trip times in nanoseconds, by source and destination. The parser is independent of the one
-/// under test.
+/// Measured round-trip times in nanoseconds, by source and destination. The parser is independent
+/// of the one under test.
 pub type Trips = BTreeMap<(String, String), u64>;
 
 pub fn round_trips() -> Trips {
     let text =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/wan/gcp.csv")).unwrap();
+        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/wan/gcp.csv"))
+            .unwrap();
     let rows = text.lines().filter(|line| !line.starts_with('#')).skip(1);
     let ns = |ms: &str| {
         let (whole, part) = ms.split_once('.').unwrap();

@@ -1,4 +1,5 @@
-//! The protocol `my-protocol`. It begins as a register on a primary and its backups: replace `Node` by your protocol.
+//! The protocol `my-protocol`. It begins as a register on a primary and its backups: replace `Node`
+//! by your protocol.
 
 use atropos::prelude::*;
 
@@ -26,14 +27,30 @@ impl Process for Node {
             registers.execute(request);
         }
         let next = NodeId((ctx.id().0 + 1) % scenario.nodes);
-        Node { next, responds_early: scenario.has_bug("my-protocol/responds-early"), registers }
+        Node {
+            next,
+            responds_early: scenario.has_bug("my-protocol/responds-early"),
+            registers,
+        }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, operation: Operation, ctx: &mut Context<Self>) {
-        let request = ClientRequest { client, id, operation };
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        operation: Operation,
+        ctx: &mut Context<Self>,
+    ) {
+        let request = ClientRequest {
+            client,
+            id,
+            operation,
+        };
         match operation {
             _ if ctx.id() != PRIMARY => ctx.reply(client, id, Reply::Elsewhere(Some(PRIMARY))),
-            Operation::Read { .. } => ctx.reply(client, id, Reply::Done(self.registers.execute(request))),
+            Operation::Read { .. } => {
+                ctx.reply(client, id, Reply::Done(self.registers.execute(request)))
+            }
             _ => ctx.send(self.next, request),
         }
     }
@@ -52,15 +69,23 @@ impl Process for Node {
     }
 }
 
-const PROTOCOL: Protocol =
-    Protocol::new("my-protocol", "A register on a primary and its backups.", run).with_bugs(&[BugSwitch {
-        name: "my-protocol/responds-early",
-        doc: "Backups respond to clients before the primary has the write.",
-    }]);
+const PROTOCOL: Protocol = Protocol::new(
+    "my-protocol",
+    "A register on a primary and its backups.",
+    run,
+)
+.with_bugs(&[BugSwitch {
+    name: "my-protocol/responds-early",
+    doc: "Backups respond to clients before the primary has the write.",
+}]);
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     Simulation::<Node, _, _>::new(scenario.clone())
-        .with_clients(ServiceClient::all(DirectService, &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            DirectService,
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .with_quorum(scenario.nodes as usize)
         .run(scenario, seed, watcher)
 }
@@ -75,6 +100,10 @@ mod tests {
 
     #[test]
     fn random_faults_violate_no_check() {
-        Registry::builtin().with(PROTOCOL).test("scenarios/my-protocol-swarm.toml").seeds(0..100).check();
+        Registry::builtin()
+            .with(PROTOCOL)
+            .test("scenarios/my-protocol-swarm.toml")
+            .seeds(0..100)
+            .check();
     }
 }

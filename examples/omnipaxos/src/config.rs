@@ -20,27 +20,38 @@ pub struct Config {
     pub max_sessions: usize,
 }
 
-const TIMEOUT: KeyKind = KeyKind::Duration { min: TICK, max: SimDuration::from_secs(3_600) };
+const TIMEOUT: KeyKind = KeyKind::Duration {
+    min: TICK,
+    max: SimDuration::from_secs(3_600),
+};
 
 pub const KEYS: &[Key] = &[
     Key::new(
         "connections",
         KeyKind::Bool,
-        "If true, nodes use connections as with TCP, and need `network.fifo`: a lost or late message breaks a connection. If false, the library receives all messages, even late ones.",
+        "If true, nodes use connections as with TCP, and need `network.fifo`: a lost or late \
+         message breaks a connection. If false, the library receives all messages, even late \
+         ones.",
     )
     .with_default("true"),
     Key::new(
         "election_timeout",
         TIMEOUT,
-        "Duration of a heartbeat round. A node looks for a new leader if the leader does not respond within a round.",
+        "Duration of a heartbeat round. A node looks for a new leader if the leader does not \
+         respond within a round.",
     )
     .with_default("\"200ms\""),
-    Key::new("resend_timeout", TIMEOUT, "Time after which a node sends unanswered messages again.")
-        .with_default("\"500ms\""),
+    Key::new(
+        "resend_timeout",
+        TIMEOUT,
+        "Time after which a node sends unanswered messages again.",
+    )
+    .with_default("\"500ms\""),
     Key::new(
         "batch_size",
         KeyKind::count(1..=1_000_000, "entries"),
-        "Number of entries that a node collects before it writes and sends them. A tick also ends a batch.",
+        "Number of entries that a node collects before it writes and sends them. A tick also \
+         ends a batch.",
     )
     .with_default("1"),
     Key::new(
@@ -58,22 +69,33 @@ pub const KEYS: &[Key] = &[
     Key::new(
         "max_sessions",
         KeyKind::count(1..=1_000_000, "sessions"),
-        "Maximum number of open client sessions. Opening another one ends the least recently used session.",
+        "Maximum number of open client sessions. Opening another one ends the least recently \
+         used session.",
     )
     .with_default("4096"),
 ];
 
-/// Swarm tests take no snapshots, because the library then loses entries: see `scenarios/snapshots.toml`.
+/// Swarm tests take no snapshots, because the library then loses entries: see
+/// `scenarios/snapshots.toml`.
 pub const VARIATIONS: &[Variation] = &[
     Variation::new(
         "election_timeout",
-        &[VariedValue::duration_from_ms(100), VariedValue::duration_from_ms(500)],
+        &[
+            VariedValue::duration_from_ms(100),
+            VariedValue::duration_from_ms(500),
+        ],
     ),
     Variation::new(
         "resend_timeout",
-        &[VariedValue::duration_from_ms(200), VariedValue::duration_from_ms(1_000)],
+        &[
+            VariedValue::duration_from_ms(200),
+            VariedValue::duration_from_ms(1_000),
+        ],
     ),
-    Variation::new("batch_size", &[VariedValue::Count(2), VariedValue::Count(10)]),
+    Variation::new(
+        "batch_size",
+        &[VariedValue::Count(2), VariedValue::Count(10)],
+    ),
     Variation::new("forward", &[VariedValue::Flag(true)]),
 ];
 
@@ -99,12 +121,20 @@ impl Config {
 
 pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     const HEARTBEAT_BYTES: u64 = 64;
-    let timeout = settings.duration("election_timeout").expect("the key has a default");
+    let timeout = settings
+        .duration("election_timeout")
+        .expect("the key has a default");
     let mut problems = Vec::new();
     if around.nodes == Some(1) {
-        problems.push(KeyProblem::new("nodes", "the library needs at least 2 nodes"));
+        problems.push(KeyProblem::new(
+            "nodes",
+            "the library needs at least 2 nodes",
+        ));
     }
-    if let Some(trip) = around.min_round_trip(HEARTBEAT_BYTES).filter(|trip| trip.total() >= timeout) {
+    if let Some(trip) = around
+        .min_round_trip(HEARTBEAT_BYTES)
+        .filter(|trip| trip.total() >= timeout)
+    {
         let message = "no leader can be elected: heartbeats take longer than `election_timeout`";
         let culprit = trip.find_key_with_longest_delay();
         problems.push(KeyProblem::new("election_timeout", message).conflicting_with(culprit));

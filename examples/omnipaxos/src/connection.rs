@@ -1,7 +1,8 @@
 //! Connections between nodes, which break as TCP connections do.
 //!
-//! A connection breaks if a message is lost or a node restarts. The nodes discard all other messages of the broken
-//! connection, and open a new one. The library then requires a call of `reconnected` on both nodes.
+//! A connection breaks if a message is lost or a node restarts. The nodes discard all other
+//! messages of the broken connection, and open a new one. The library then requires a call of
+//! `reconnected` on both nodes.
 
 /// Assigns a message to a connection.
 #[derive(Clone, Copy, Hash, Debug)]
@@ -14,8 +15,8 @@ pub struct Header {
     number: u64,
 }
 
-/// The connection with one peer. Each of the two nodes has its own id for the connection. A node with a higher id than
-/// before has opened a new connection.
+/// The connection with one peer. Each of the two nodes has its own id for the connection. A node
+/// with a higher id than before has opened a new connection.
 #[derive(Clone, Copy)]
 pub struct Connection {
     own_id: u64,
@@ -28,15 +29,25 @@ pub struct Connection {
 impl Connection {
     pub fn new(incarnation: u64) -> Self {
         let peer_id = (incarnation == 0).then_some(0);
-        Connection { own_id: incarnation << 32, peer_id, sent: 0, received: 0 }
+        Connection {
+            own_id: incarnation << 32,
+            peer_id,
+            sent: 0,
+            received: 0,
+        }
     }
 
     pub fn create_header(&mut self) -> Header {
         self.sent += 1;
-        Header { sender_id: self.own_id, receiver_id: self.peer_id.unwrap_or(0), number: self.sent }
+        Header {
+            sender_id: self.own_id,
+            receiver_id: self.peer_id.unwrap_or(0),
+            number: self.sent,
+        }
     }
 
-    /// Returns true if a received header shows that the connection is new, or that it has just lost a message.
+    /// Returns true if a received header shows that the connection is new, or that it has just lost
+    /// a message.
     pub fn reconnect_if_broken(&mut self, header: Header) -> bool {
         let is_new = self.peer_id < Some(header.sender_id);
         if is_new {

@@ -1,7 +1,7 @@
 //! The storage of the library.
 //!
-//! The library reads and writes an image in memory. Each atomic write is also a record for the simulated disk.
-//! After a crash, the durable records restore the image.
+//! The library reads and writes an image in memory. Each atomic write is also a record for the
+//! simulated disk. After a crash, the durable records restore the image.
 
 use std::cell::RefCell;
 use std::hash::{Hash, Hasher};
@@ -81,20 +81,30 @@ impl<const SNAPSHOTS: bool> Image<SNAPSHOTS> {
         );
         self.log.truncate(index - first);
         self.log.extend_from_slice(entries);
-        self.changed_from = Some(self.changed_from.map_or(index, |earlier| earlier.min(index)));
+        self.changed_from = Some(
+            self.changed_from
+                .map_or(index, |earlier| earlier.min(index)),
+        );
     }
 
     /// Returns no entries if some of them are missing, as the library requires.
     fn entries(&self, from: usize, to: usize) -> Vec<Entry<SNAPSHOTS>> {
-        let range = from.checked_sub(self.trimmed).zip(to.checked_sub(self.trimmed));
-        range.and_then(|(from, to)| self.log.get(from..to)).unwrap_or(&[]).to_vec()
+        let range = from
+            .checked_sub(self.trimmed)
+            .zip(to.checked_sub(self.trimmed));
+        range
+            .and_then(|(from, to)| self.log.get(from..to))
+            .unwrap_or(&[])
+            .to_vec()
     }
 }
 
 impl<const SNAPSHOTS: bool> SharedDisk<SNAPSHOTS> {
     pub fn recover(records: impl IntoIterator<Item = Record<SNAPSHOTS>>) -> Self {
         let mut image = Image::default();
-        records.into_iter().for_each(|record| record.0.iter().for_each(|operation| image.apply(operation)));
+        records
+            .into_iter()
+            .for_each(|record| record.0.iter().for_each(|operation| image.apply(operation)));
         image.changed_from = Some(0);
         SharedDisk(Rc::new(RefCell::new(image)))
     }
@@ -104,20 +114,34 @@ impl<const SNAPSHOTS: bool> SharedDisk<SNAPSHOTS> {
         std::mem::take(&mut self.0.borrow_mut().unsynced)
     }
 
-    /// Returns the first changed index and all entries from there on, including those in the snapshot.
+    /// Returns the first changed index and all entries from there on, including those in the
+    /// snapshot.
     pub fn take_changes(&self) -> Option<(usize, Vec<Entry<SNAPSHOTS>>)> {
         let mut image = self.0.borrow_mut();
         let from = image.changed_from.take()?;
-        let snapshot = image.snapshot.iter().filter(|_| from < image.trimmed).flat_map(History::entries);
-        let log = image.log.iter().copied().skip(from.saturating_sub(image.trimmed));
+        let snapshot = image
+            .snapshot
+            .iter()
+            .filter(|_| from < image.trimmed)
+            .flat_map(History::entries);
+        let log = image
+            .log
+            .iter()
+            .copied()
+            .skip(from.saturating_sub(image.trimmed));
         Some((from, snapshot.skip(from).chain(log).collect()))
     }
 }
 
 impl<const SNAPSHOTS: bool> Storage<Entry<SNAPSHOTS>> for SharedDisk<SNAPSHOTS> {
-    fn write_atomically(&mut self, operations: Vec<StorageOp<Entry<SNAPSHOTS>>>) -> StorageResult<()> {
+    fn write_atomically(
+        &mut self,
+        operations: Vec<StorageOp<Entry<SNAPSHOTS>>>,
+    ) -> StorageResult<()> {
         let mut image = self.0.borrow_mut();
-        operations.iter().for_each(|operation| image.apply(operation));
+        operations
+            .iter()
+            .for_each(|operation| image.apply(operation));
         image.unsynced.push(Record(Rc::new(operations)));
         Ok(())
     }
@@ -135,7 +159,11 @@ impl<const SNAPSHOTS: bool> Storage<Entry<SNAPSHOTS>> for SharedDisk<SNAPSHOTS> 
         }
     }
 
-    fn append_on_prefix(&mut self, from: usize, entries: Vec<Entry<SNAPSHOTS>>) -> StorageResult<()> {
+    fn append_on_prefix(
+        &mut self,
+        from: usize,
+        entries: Vec<Entry<SNAPSHOTS>>,
+    ) -> StorageResult<()> {
         self.write_atomically(vec![StorageOp::AppendOnPrefix(from, entries)])
     }
 

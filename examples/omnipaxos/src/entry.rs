@@ -7,7 +7,8 @@ use atropos::protocols::kv_log;
 
 pub type Command = kv_log::Command<()>;
 
-/// The library decides by type whether nodes exchange snapshots, so `SNAPSHOTS` is part of the type.
+/// The library decides by type whether nodes exchange snapshots, so `SNAPSHOTS` is part of the
+/// type.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry<const SNAPSHOTS: bool> {
     pub command: Command,
@@ -21,8 +22,8 @@ impl<const SNAPSHOTS: bool> omnipaxos::storage::Entry for Entry<SNAPSHOTS> {
     type Snapshot = History<SNAPSHOTS>;
 }
 
-/// A snapshot that contains all entries, so that the monitors can check each of them. Clones share the
-/// entries.
+/// A snapshot that contains all entries, so that the monitors can check each of them. Clones share
+/// the entries.
 #[derive(Clone)]
 pub struct History<const SNAPSHOTS: bool>(Vec<Rc<[Entry<SNAPSHOTS>]>>);
 
@@ -53,6 +54,9 @@ impl<const SNAPSHOTS: bool> omnipaxos::storage::Snapshot<Entry<SNAPSHOTS>> for H
 impl<const SNAPSHOTS: bool> fmt::Debug for History<SNAPSHOTS> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let last = self.0.iter().rev().find_map(|part| part.last());
-        f.debug_struct("History").field("entries", &self.len()).field("last", &last).finish()
+        f.debug_struct("History")
+            .field("entries", &self.len())
+            .field("last", &last)
+            .finish()
     }
 }

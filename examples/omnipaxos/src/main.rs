@@ -31,7 +31,14 @@ const OMNIPAXOS: Protocol = {
     .with_tolerated_faults(TOLERATED_FAULTS)
     .with_checks(concat_slices![LogMonitors::CHECKS, run::CHECKS]);
     protocol.spec.message_kinds = Message::<true>::KINDS;
-    protocol.spec.stragglers = &["Prepare", "Promise", "AcceptSync", "AcceptDecide", "Accepted", "Decide"];
+    protocol.spec.stragglers = &[
+        "Prepare",
+        "Promise",
+        "AcceptSync",
+        "AcceptDecide",
+        "Accepted",
+        "Decide",
+    ];
     protocol
 };
 
@@ -58,7 +65,11 @@ fn simulate<const SNAPSHOTS: bool>(
     watcher: &mut dyn Watcher,
 ) -> Outcome {
     Simulation::<Node<SNAPSHOTS>, _, _>::new(config)
-        .with_clients(ServiceClient::all(KvService::default(), &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            KvService::default(),
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .with_monitor(LogMonitors::new(scenario.nodes))
         .run(scenario, seed, watcher)
 }

@@ -37,7 +37,9 @@ impl<const SNAPSHOTS: bool> Message<SNAPSHOTS> {
     ];
 
     fn count_entries(&self) -> usize {
-        let LibraryMessage::SequencePaxos(message) = &self.inner else { return 0 };
+        let LibraryMessage::SequencePaxos(message) = &self.inner else {
+            return 0;
+        };
         match &message.msg {
             PaxosMsg::Promise(promise) => promise.log_sync.as_ref().map_or(0, count_synced_entries),
             PaxosMsg::AcceptSync(accept) => count_synced_entries(&accept.log_sync),
@@ -49,9 +51,12 @@ impl<const SNAPSHOTS: bool> Message<SNAPSHOTS> {
 }
 
 fn count_synced_entries<const SNAPSHOTS: bool>(sync: &LogSync<Entry<SNAPSHOTS>>) -> usize {
-    let in_snapshot = sync.decided_snapshot.as_ref().map_or(0, |snapshot| match snapshot {
-        SnapshotType::Complete(history) | SnapshotType::Delta(history) => history.len(),
-    });
+    let in_snapshot = sync
+        .decided_snapshot
+        .as_ref()
+        .map_or(0, |snapshot| match snapshot {
+            SnapshotType::Complete(history) | SnapshotType::Delta(history) => history.len(),
+        });
     in_snapshot + sync.suffix.len()
 }
 

@@ -1,7 +1,7 @@
 //! A node that runs the library and a key-value store.
 //!
-//! Each event of the simulator becomes one call of the library. [`Node::handle_effects`] then passes on the
-//! effects of the call.
+//! Each event of the simulator becomes one call of the library. [`Node::handle_effects`] then
+//! passes on the effects of the call.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,9 @@ struct ProposalNumbers {
 impl ProposalNumbers {
     /// The low bits of each number identify the node and its incarnation.
     fn new(node: NodeId, incarnation: u64) -> Self {
-        ProposalNumbers { next: (incarnation & 0xffff) << 16 | u64::from(node.0 & 0xffff) }
+        ProposalNumbers {
+            next: (incarnation & 0xffff) << 16 | u64::from(node.0 & 0xffff),
+        }
     }
 
     fn draw(&mut self) -> u64 {
@@ -82,12 +84,16 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
     fn start(config: &Config, mut boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
         let records = boot.take(JournalId::default());
         // No message depends on a torn record, because the record never became durable.
-        let intact = records.into_iter().filter(|record| !matches!(record, Err(Damaged::Torn)));
+        let intact = records
+            .into_iter()
+            .filter(|record| !matches!(record, Err(Damaged::Torn)));
         let intact: Option<Vec<_>> = intact.map(Result::ok).collect();
         let has_all_records = intact.is_some() && boot.kind != BootKind::Replacement;
         let disk = SharedDisk::recover(intact.unwrap_or_default());
         let library = has_all_records.then(|| create_library(config, ctx.id(), disk.clone()));
-        let ballot = library.as_ref().map_or(Ballot::default(), OmniPaxos::get_promise);
+        let ballot = library
+            .as_ref()
+            .map_or(Ballot::default(), OmniPaxos::get_promise);
         let mut node = Node {
             config: *config,
             id: ctx.id(),
@@ -98,14 +104,20 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
             applied: 0,
             requests: BTreeMap::new(),
             numbers: ProposalNumbers::new(ctx.id(), boot.incarnation),
-            reported: Reported { ballot, ..Reported::default() },
+            reported: Reported {
+                ballot,
+                ..Reported::default()
+            },
         };
         ctx.observe(LogEvent::Recovered);
         if node.library.is_none() {
             node.stop(ctx);
             return node;
         }
-        ctx.observe(LogEvent::Role { role: Role::Follower, term: term(ballot) });
+        ctx.observe(LogEvent::Role {
+            role: Role::Follower,
+            term: term(ballot),
+        });
         node.handle_effects(ctx);
         // The nodes do not tick at the same time.
         let first_tick = ctx.random().between(1, TICK.as_ns());
@@ -114,7 +126,9 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
     }
 
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
-        let Some(library) = &mut self.library else { return };
+        let Some(library) = &mut self.library else {
+            return;
+        };
         let Message { mut inner, header } = message;
         let connection = &mut self.connections[from.0 as usize];
         if self.config.has_connections {
@@ -128,22 +142,36 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
         if let LibraryMessage::SequencePaxos(message) = &mut inner
             && let PaxosMsg::ProposalForward(entries) = &mut message.msg
         {
-            entries.iter_mut().for_each(|entry| entry.copy = self.numbers.draw());
+            entries
+                .iter_mut()
+                .for_each(|entry| entry.copy = self.numbers.draw());
         }
         library.handle_incoming(inner);
         self.handle_effects(ctx);
     }
 
     fn on_timer(&mut self, (): (), ctx: &mut Context<Self>) {
-        let Some(library) = &mut self.library else { return };
+        let Some(library) = &mut self.library else {
+            return;
+        };
         library.tick();
         self.handle_effects(ctx);
         ctx.set_timer((), TICK);
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: KvRequest, ctx: &mut Context<Self>) {
-        let Some(library) = &mut self.library else { return };
-        let leader = library.get_current_leader().map(|(leader, _)| node_id(leader));
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: KvRequest,
+        ctx: &mut Context<Self>,
+    ) {
+        let Some(library) = &mut self.library else {
+            return;
+        };
+        let leader = library
+            .get_current_leader()
+            .map(|(leader, _)| node_id(leader));
         if leader != Some(self.id) && !self.config.forwards {
             return ctx.reply(client, id, KvResponse::NotLeader { leader });
         }
@@ -155,13 +183,18 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
         };
         let number = self.numbers.draw();
         self.requests.insert(number, (client, id));
-        let entry = Entry { command, request: number, copy: number };
+        let entry = Entry {
+            command,
+            request: number,
+            copy: number,
+        };
         library.append(entry).expect("the members never change");
         self.handle_effects(ctx);
     }
 
     fn on_durable(&mut self, _: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
-        // The library cannot handle a write that fails later. After a restart, it continues with the durable records.
+        // The library cannot handle a write that fails later. After a restart, it continues with
+        // the durable records.
         if result.is_err() && self.library.take().is_some() {
             self.stop(ctx);
         }
@@ -187,11 +220,21 @@ impl<const SNAPSHOTS: bool> Process for Node<SNAPSHOTS> {
 
     fn waits_for(&self) -> Option<String> {
         let library = self.library.as_ref()?;
-        let (ballot, decided, accepted) =
-            (library.get_promise(), library.get_decided_idx(), library.get_accepted_idx());
-        let phase = if library.get_current_leader()?.1 { "accepts entries" } else { "is not synchronised" };
+        let (ballot, decided, accepted) = (
+            library.get_promise(),
+            library.get_decided_idx(),
+            library.get_accepted_idx(),
+        );
+        let phase = if library.get_current_leader()?.1 {
+            "accepts entries"
+        } else {
+            "is not synchronised"
+        };
         let leader = node_id(ballot.pid);
-        Some(format!("{phase} in ballot {}.{leader}, {decided} of {accepted} entries decided", ballot.n))
+        Some(format!(
+            "{phase} in ballot {}.{leader}, {decided} of {accepted} entries decided",
+            ballot.n
+        ))
     }
 }
 
@@ -221,51 +264,86 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
     }
 
     fn report_log(&mut self, ctx: &mut Context<Self>) {
-        let Some((from, entries)) = self.disk.take_changes().filter(|_| ctx.has_monitors()) else { return };
+        let Some((from, entries)) = self.disk.take_changes().filter(|_| ctx.has_monitors()) else {
+            return;
+        };
         let known = self.reported.log.get(from..).unwrap_or(&[]);
-        let equal = entries.iter().zip(known).take_while(|(entry, known)| entry.copy == **known).count();
+        let equal = entries
+            .iter()
+            .zip(known)
+            .take_while(|(entry, known)| entry.copy == **known)
+            .count();
         let has_removed_entries = equal < known.len();
         self.reported.log.truncate(from + equal);
         if equal == entries.len() && has_removed_entries {
-            ctx.observe(LogEvent::Truncated { last_index: self.reported.log.len() as u64 });
+            ctx.observe(LogEvent::Truncated {
+                last_index: self.reported.log.len() as u64,
+            });
         }
         for entry in &entries[equal..] {
             self.reported.log.push(entry.copy);
             let (index, digest) = (self.reported.log.len() as u64, entry.command.digest());
-            ctx.observe(LogEvent::Appended { index, term: entry.copy, digest });
+            ctx.observe(LogEvent::Appended {
+                index,
+                term: entry.copy,
+                digest,
+            });
         }
     }
 
     fn report_role(&mut self, ctx: &mut Context<Self>) {
         let Some(library) = &self.library else { return };
         let (ballot, decided) = (library.get_promise(), library.get_decided_idx());
-        let is_accepted = library.get_current_leader().is_some_and(|(_, is_accepted)| is_accepted);
+        let is_accepted = library
+            .get_current_leader()
+            .is_some_and(|(_, is_accepted)| is_accepted);
         let (term, is_own) = (term(ballot), ballot.pid == library.get_pid());
         let is_new_ballot = ballot != self.reported.ballot;
         if is_new_ballot {
-            let role = if is_own { Role::Candidate } else { Role::Follower };
+            let role = if is_own {
+                Role::Candidate
+            } else {
+                Role::Follower
+            };
             ctx.observe(LogEvent::Role { role, term });
         }
         if is_accepted && (is_new_ballot || !self.reported.is_accepted) {
             let leader = node_id(ballot.pid);
-            let elected = LogEvent::Role { role: Role::Leader, term };
-            ctx.observe(if is_own { elected } else { LogEvent::Follows { leader, term } });
+            let elected = LogEvent::Role {
+                role: Role::Leader,
+                term,
+            };
+            ctx.observe(if is_own {
+                elected
+            } else {
+                LogEvent::Follows { leader, term }
+            });
         }
         (self.reported.ballot, self.reported.is_accepted) = (ballot, is_accepted);
         if is_own && is_accepted && decided > self.reported.committed {
             self.reported.committed = decided;
-            ctx.observe(LogEvent::Committed { index: decided as u64, term });
+            ctx.observe(LogEvent::Committed {
+                index: decided as u64,
+                term,
+            });
         }
     }
 
     fn apply_decided_entries(&mut self, ctx: &mut Context<Self>) {
         let Some(library) = &self.library else { return };
-        for decided in library.read_decided_suffix(self.applied).unwrap_or_default() {
+        for decided in library
+            .read_decided_suffix(self.applied)
+            .unwrap_or_default()
+        {
             match decided {
                 LogEntry::Decided(entry) => self.apply(entry, ctx),
                 LogEntry::Snapshotted(snapshotted) => {
                     let applied = self.applied;
-                    snapshotted.snapshot.entries().skip(applied).for_each(|entry| self.apply(entry, ctx));
+                    snapshotted
+                        .snapshot
+                        .entries()
+                        .skip(applied)
+                        .for_each(|entry| self.apply(entry, ctx));
                 }
                 other => panic!("the library returned {other:?} as a decided entry"),
             }
@@ -277,9 +355,16 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
         let response = entry.command.apply(&mut self.machine, false);
         if ctx.has_monitors() {
             let (index, digest) = (self.applied as u64, entry.command.digest());
-            ctx.observe(LogEvent::Applied { index, term: entry.copy, digest, state: self.machine.digest() });
+            ctx.observe(LogEvent::Applied {
+                index,
+                term: entry.copy,
+                digest,
+                state: self.machine.digest(),
+            });
         }
-        if let (Some((client, id)), Some(response)) = (self.requests.remove(&entry.request), response) {
+        if let (Some((client, id)), Some(response)) =
+            (self.requests.remove(&entry.request), response)
+        {
             ctx.reply(client, id, response);
         }
     }
@@ -287,16 +372,23 @@ impl<const SNAPSHOTS: bool> Node<SNAPSHOTS> {
     /// A leader asks all nodes for a snapshot. Other nodes only take their own.
     fn take_snapshot(&mut self, ctx: &mut Context<Self>) {
         let is_local = self.leads().is_none();
-        let Some(library) = self.library.as_mut().filter(|_| SNAPSHOTS) else { return };
+        let Some(library) = self.library.as_mut().filter(|_| SNAPSHOTS) else {
+            return;
+        };
         if library.get_decided_idx() - library.get_compacted_idx() >= self.config.snapshot_after {
-            library.snapshot(None, is_local).expect("the log has decided entries");
+            library
+                .snapshot(None, is_local)
+                .expect("the log has decided entries");
             self.persist_writes(ctx);
         }
     }
 
     fn stop(&self, ctx: &mut Context<Self>) {
         ctx.cancel_timer(());
-        ctx.observe(LogEvent::Role { role: Role::Stopped, term: term(self.reported.ballot) });
+        ctx.observe(LogEvent::Role {
+            role: Role::Stopped,
+            term: term(self.reported.ballot),
+        });
     }
 }
 
@@ -307,7 +399,9 @@ fn create_library<const SNAPSHOTS: bool>(
 ) -> Library<SNAPSHOTS> {
     let cluster_config = ClusterConfig {
         configuration_id: 1,
-        nodes: (0..config.nodes).map(|node| library_id(NodeId(node))).collect(),
+        nodes: (0..config.nodes)
+            .map(|node| library_id(NodeId(node)))
+            .collect(),
         flexible_quorum: None,
     };
     let server_config = ServerConfig {
@@ -319,7 +413,10 @@ fn create_library<const SNAPSHOTS: bool>(
         buffer_size: 16,
         ..ServerConfig::default()
     };
-    let config = OmniPaxosConfig { cluster_config, server_config };
+    let config = OmniPaxosConfig {
+        cluster_config,
+        server_config,
+    };
     config.build(disk).expect("a validated configuration")
 }
 
@@ -332,7 +429,8 @@ fn node_id(library_id: u64) -> NodeId {
     NodeId((library_id - 1) as u32)
 }
 
-/// All nodes have the same priority, so the order of ballots depends only on the round and the node.
+/// All nodes have the same priority, so the order of ballots depends only on the round and the
+/// node.
 fn term(ballot: Ballot) -> u64 {
     u64::from(ballot.n) << 16 | ballot.pid
 }

@@ -7,7 +7,10 @@ use connection::{Connection, Header};
 
 /// Returns whether the receiver has a new connection, and whether it accepts the message.
 fn receive(receiver: &mut Connection, header: Header) -> (bool, bool) {
-    (receiver.reconnect_if_broken(header), receiver.accept(header))
+    (
+        receiver.reconnect_if_broken(header),
+        receiver.accept(header),
+    )
 }
 
 #[test]
@@ -19,7 +22,11 @@ fn both_nodes_reconnect_after_a_lost_message() {
     let late = b.create_header();
     let _lost = a.create_header();
     assert_eq!(receive(&mut b, a.create_header()), (true, false));
-    assert_eq!(receive(&mut b, a.create_header()), (false, false), "a still uses the broken connection");
+    assert_eq!(
+        receive(&mut b, a.create_header()),
+        (false, false),
+        "a still uses the broken connection"
+    );
     assert_eq!(receive(&mut a, b.create_header()), (true, true));
     assert_eq!(receive(&mut a, late), (false, false));
     assert_eq!(receive(&mut b, a.create_header()), (false, true));

@@ -71,7 +71,10 @@ pub enum Change {
     Add(Option<NodeId>),
     AddLearner(Option<NodeId>),
     Remove(Option<NodeId>),
-    Replace { out: Option<NodeId>, by: Option<NodeId> },
+    Replace {
+        out: Option<NodeId>,
+        by: Option<NodeId>,
+    },
     Members(Vec<NodeId>),
 }
 
@@ -90,27 +93,38 @@ impl Payload for Admin {}
 pub fn parse(command: &str) -> Option<Admin> {
     let mut words = command.split_whitespace();
     let name = words.next()?;
-    let nodes: Vec<NodeId> = words.map(|word| word.parse().ok().map(NodeId)).collect::<Option<_>>()?;
+    let nodes: Vec<NodeId> = words
+        .map(|word| word.parse().ok().map(NodeId))
+        .collect::<Option<_>>()?;
     let node = nodes.first().copied();
     Some(Admin::Change(match name {
         "transfer" => return Some(Admin::Transfer(node)),
         "add" => Change::Add(node),
         "add-learner" => Change::AddLearner(node),
         "remove" => Change::Remove(node),
-        "replace" => Change::Replace { out: node, by: nodes.get(1).copied() },
+        "replace" => Change::Replace {
+            out: node,
+            by: nodes.get(1).copied(),
+        },
         "members" => Change::Members(nodes),
         _ => return None,
     }))
 }
 
-/// Reports a membership change that cannot have an effect, such as `add` in a cluster without spares.
+/// Reports a membership change that cannot have an effect, such as `add` in a cluster without
+/// spares.
 pub fn find_problem(request: &AdminRequest<'_>) -> Option<KeyProblem> {
-    let Admin::Change(change) = parse(request.command)? else { return None };
+    let Admin::Change(change) = parse(request.command)? else {
+        return None;
+    };
     let config = Config::read(request.settings, request.nodes);
     let members = config.initial_members();
-    // Trying the first and the last candidate is enough: if neither changes the voters, no candidate does.
+    // Trying the first and the last candidate is enough: if neither changes the voters, no
+    // candidate does.
     let has_effect = change.to_goal(&members, config.nodes, 0, |_| 0).is_some()
-        || change.to_goal(&members, config.nodes, 0, |count| count - 1).is_some();
+        || change
+            .to_goal(&members, config.nodes, 0, |count| count - 1)
+            .is_some();
     let Config { nodes, voters, .. } = config;
     let message = format!(
         "`{}` cannot change the members if the first {voters} of {nodes} nodes are voters; \
@@ -122,7 +136,8 @@ pub fn find_problem(request: &AdminRequest<'_>) -> Option<KeyProblem> {
 }
 
 impl Change {
-    /// Returns `None` if the command changes nothing or leaves no voter. `draw(n)` returns a number below `n`.
+    /// Returns `None` if the command changes nothing or leaves no voter. `draw(n)` returns a number
+    /// below `n`.
     pub fn to_goal(
         &self,
         members: &ConfState,
@@ -141,7 +156,9 @@ impl Change {
         };
         match *self {
             Change::Add(node) => _ = voters.insert(choose(node, &non_voters)?),
-            Change::AddLearner(node) => _ = learners.insert(choose(node, &(&non_voters - &learners))?),
+            Change::AddLearner(node) => {
+                _ = learners.insert(choose(node, &(&non_voters - &learners))?)
+            }
             Change::Remove(None) if voters.len() <= MIN_VOTERS => return None,
             Change::Remove(None) => _ = voters.remove(&choose(None, &voters)?),
             Change::Remove(Some(node)) => {
@@ -150,7 +167,10 @@ impl Change {
             }
             Change::Replace { out, by } => {
                 voters.remove(&choose(out, &voters)?);
-                voters.insert(by.map(to_library_id).or_else(|| choose(None, &non_voters))?);
+                voters.insert(
+                    by.map(to_library_id)
+                        .or_else(|| choose(None, &non_voters))?,
+                );
             }
             Change::Members(ref named) if named.is_empty() => {
                 let mut chosen = Vec::from_iter(all.iter().copied());
@@ -159,7 +179,9 @@ impl Change {
                 }
                 voters = to_set(&chosen);
             }
-            Change::Members(ref named) => voters = named.iter().copied().map(to_library_id).collect(),
+            Change::Members(ref named) => {
+                voters = named.iter().copied().map(to_library_id).collect()
+            }
         }
         let learners = &learners - &voters;
         let is_valid = !voters.is_empty() && voters.is_subset(&all);

@@ -13,14 +13,22 @@ pub fn encode(request: &KvRequest) -> Vec<u8> {
     let numbers = match *request {
         KvRequest::OpenSession => vec![OPEN_SESSION],
         KvRequest::Read { key } => vec![READ, key.into()],
-        KvRequest::Propose(KvCommand { session, sequence, op }) => {
+        KvRequest::Propose(KvCommand {
+            session,
+            sequence,
+            op,
+        }) => {
             let (kind, key, values) = match op {
                 KvOp::Read { key } => (READ, key, vec![]),
                 KvOp::Write { key, value } => (WRITE, key, vec![value]),
                 KvOp::Cas { key, old, new } => (CAS, key, vec![old, new]),
                 KvOp::Create { key, value } => (CREATE, key, vec![value]),
             };
-            [vec![kind, key.into(), session.0.into(), sequence.into()], values].concat()
+            [
+                vec![kind, key.into(), session.0.into(), sequence.into()],
+                values,
+            ]
+            .concat()
         }
     };
     numbers.into_iter().flat_map(i64::to_le_bytes).collect()
@@ -30,23 +38,48 @@ pub fn encode(request: &KvRequest) -> Vec<u8> {
 /// The function panics if `bytes` is not the result of [`encode`].
 pub fn decode(bytes: &[u8]) -> KvRequest {
     let (chunks, _) = bytes.as_chunks::<8>();
-    let numbers: Vec<i64> = chunks.iter().map(|chunk| i64::from_le_bytes(*chunk)).collect();
+    let numbers: Vec<i64> = chunks
+        .iter()
+        .map(|chunk| i64::from_le_bytes(*chunk))
+        .collect();
     let propose = |session, sequence, op| {
-        KvRequest::Propose(KvCommand { session: SessionId(session as u32), sequence: sequence as u32, op })
+        KvRequest::Propose(KvCommand {
+            session: SessionId(session as u32),
+            sequence: sequence as u32,
+            op,
+        })
     };
     match numbers[..] {
         [OPEN_SESSION] => KvRequest::OpenSession,
         [READ, key] => KvRequest::Read { key: key as u32 },
-        [READ, key, session, sequence] => propose(session, sequence, KvOp::Read { key: key as u32 }),
-        [WRITE, key, session, sequence, value] => {
-            propose(session, sequence, KvOp::Write { key: key as u32, value })
+        [READ, key, session, sequence] => {
+            propose(session, sequence, KvOp::Read { key: key as u32 })
         }
-        [CAS, key, session, sequence, old, new] => {
-            propose(session, sequence, KvOp::Cas { key: key as u32, old, new })
-        }
-        [CREATE, key, session, sequence, value] => {
-            propose(session, sequence, KvOp::Create { key: key as u32, value })
-        }
+        [WRITE, key, session, sequence, value] => propose(
+            session,
+            sequence,
+            KvOp::Write {
+                key: key as u32,
+                value,
+            },
+        ),
+        [CAS, key, session, sequence, old, new] => propose(
+            session,
+            sequence,
+            KvOp::Cas {
+                key: key as u32,
+                old,
+                new,
+            },
+        ),
+        [CREATE, key, session, sequence, value] => propose(
+            session,
+            sequence,
+            KvOp::Create {
+                key: key as u32,
+                value,
+            },
+        ),
         _ => panic!("an entry with unknown content: {numbers:?}"),
     }
 }

@@ -23,8 +23,8 @@ use message::Message;
 use node::Node;
 use settings::Config;
 
-/// The library relies on its disk. It has no protection against damaged or lost records. Random faults contain no
-/// admin commands, so that existing seeds keep their results.
+/// The library relies on its disk. It has no protection against damaged or lost records. Random
+/// faults contain no admin commands, so that existing seeds keep their results.
 const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
     .without_fault("admin")
     .without_fault("bit_rot")
@@ -32,13 +32,17 @@ const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
     .names();
 
 const RAFT_RS: Protocol = {
-    let mut protocol = Protocol::new("raft-rs", "Raft of the library `raft` 0.7.0, which TiKV uses.", run)
-        .with_keys(settings::KEYS)
-        .with_variations(settings::VARIATIONS)
-        .with_validation(settings::validate)
-        .with_admin_commands(admin::COMMANDS)
-        .with_tolerated_faults(TOLERATED_FAULTS)
-        .with_checks(concat_slices![LogMonitors::CHECKS, run::CHECKS]);
+    let mut protocol = Protocol::new(
+        "raft-rs",
+        "Raft of the library `raft` 0.7.0, which TiKV uses.",
+        run,
+    )
+    .with_keys(settings::KEYS)
+    .with_variations(settings::VARIATIONS)
+    .with_validation(settings::validate)
+    .with_admin_commands(admin::COMMANDS)
+    .with_tolerated_faults(TOLERATED_FAULTS)
+    .with_checks(concat_slices![LogMonitors::CHECKS, run::CHECKS]);
     protocol.spec.message_kinds = concat_slices![Message::KINDS, KvService::MESSAGE_KINDS];
     protocol.spec.idle = admin::find_problem;
     protocol
@@ -46,11 +50,23 @@ const RAFT_RS: Protocol = {
 
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let config = Config::read(&scenario.protocol_settings, scenario.nodes);
-    let (latency, round_trip) = (scenario.network.tail_latency(), scenario.estimate_slow_round_trip());
-    let recovery_time =
-        estimate_election_time(10, scenario.nodes, config.election_timeouts(), latency, round_trip);
+    let (latency, round_trip) = (
+        scenario.network.tail_latency(),
+        scenario.estimate_slow_round_trip(),
+    );
+    let recovery_time = estimate_election_time(
+        10,
+        scenario.nodes,
+        config.election_timeouts(),
+        latency,
+        round_trip,
+    );
     Simulation::<Node, _, _>::new(config)
-        .with_clients(ServiceClient::all(KvService::default(), &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            KvService::default(),
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(admin::parse)
         .with_recovery_time(recovery_time)
@@ -69,42 +85,81 @@ mod tests {
 
     #[test]
     fn library_survives_random_faults() {
-        Registry::builtin().with(RAFT_RS).test("scenarios/swarm.toml").seeds(0..50).check();
+        Registry::builtin()
+            .with(RAFT_RS)
+            .test("scenarios/swarm.toml")
+            .seeds(0..50)
+            .check();
     }
 
     #[test]
     fn operators_transfer_leadership() {
-        Registry::builtin().with(RAFT_RS).test("scenarios/transfer.toml").seeds(0..2).check();
+        Registry::builtin()
+            .with(RAFT_RS)
+            .test("scenarios/transfer.toml")
+            .seeds(0..2)
+            .check();
     }
 
     #[test]
     fn operators_change_the_members() {
-        Registry::builtin().with(RAFT_RS).test("scenarios/members.toml").seeds(0..2).check();
+        Registry::builtin()
+            .with(RAFT_RS)
+            .test("scenarios/members.toml")
+            .seeds(0..2)
+            .check();
     }
 
     #[test]
     fn membership_changes_survive_random_faults() {
-        Registry::builtin().with(RAFT_RS).test("scenarios/members-swarm.toml").seeds(0..20).check();
+        Registry::builtin()
+            .with(RAFT_RS)
+            .test("scenarios/members-swarm.toml")
+            .seeds(0..20)
+            .check();
     }
 
     /// Returns the violation of seed 1, or an empty text.
     fn describe_violation(name: &str, set: &[&str]) -> String {
         let registry = Registry::builtin().with(RAFT_RS);
         let text = std::fs::read(format!("scenarios/{name}.toml")).unwrap();
-        let source = Source { path: name, name: name.to_owned(), text: &text };
-        let (specs, set) = (registry.specs(), set.iter().map(ToString::to_string).collect::<Vec<_>>());
+        let source = Source {
+            path: name,
+            name: name.to_owned(),
+            text: &text,
+        };
+        let (specs, set) = (
+            registry.specs(),
+            set.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        );
         let scenario = Reader::new(&specs).set(&set).read(source).unwrap();
         let mut violation = None;
-        registry.sweep(&scenario, 1..2, |outcome| violation = outcome.violation().cloned());
-        violation.map_or(String::new(), |check| format!("{}: {:?}", check.name, check.detail))
+        registry.sweep(&scenario, 1..2, |outcome| {
+            violation = outcome.violation().cloned()
+        });
+        violation.map_or(String::new(), |check| {
+            format!("{}: {:?}", check.name, check.detail)
+        })
     }
 
     #[test]
     fn scenarios_reproduce_bugs_of_the_library() {
         for (name, expected, workaround) in [
-            ("leader-removal", "raft-0.7.0/src/raft.rs:943", "raft-rs.leader_removal='transfer'"),
-            ("priority-term-zero", "term should be set when sending", "raft-rs.skip_term_zero=true"),
-            ("priority-deadlock", "liveness: ", "raft-rs.priorities=[[1], [0, 2]]"),
+            (
+                "leader-removal",
+                "raft-0.7.0/src/raft.rs:943",
+                "raft-rs.leader_removal='transfer'",
+            ),
+            (
+                "priority-term-zero",
+                "term should be set when sending",
+                "raft-rs.skip_term_zero=true",
+            ),
+            (
+                "priority-deadlock",
+                "liveness: ",
+                "raft-rs.priorities=[[1], [0, 2]]",
+            ),
         ] {
             let violation = describe_violation(name, &[]);
             assert!(violation.contains(expected), "{name}: {violation}");

@@ -24,7 +24,8 @@ pub struct Message {
 macro_rules! message_kinds {
     ($($Kind:ident),+ $(,)?) => {
         impl Message {
-            /// The library uses other kinds only inside a node, or for features that this program does not use.
+            /// The library uses other kinds only inside a node, or for features that this program
+            /// does not use.
             pub const KINDS: &'static [&'static str] = &[$(stringify!($Kind)),+];
         }
 
@@ -52,8 +53,13 @@ message_kinds! {
 
 impl Payload for Message {
     fn size(&self) -> u32 {
-        let state = self.snapshot.as_ref().map_or(0, |snapshot| snapshot.machine.size());
-        self.inner.compute_size().saturating_add(u32::try_from(state).unwrap_or(u32::MAX))
+        let state = self
+            .snapshot
+            .as_ref()
+            .map_or(0, |snapshot| snapshot.machine.size());
+        self.inner
+            .compute_size()
+            .saturating_add(u32::try_from(state).unwrap_or(u32::MAX))
     }
 
     fn kind(&self) -> &'static str {
@@ -70,7 +76,9 @@ impl Hash for Message {
 }
 
 pub fn hash_encoded<H: Hasher>(message: &impl protobuf::Message, state: &mut H) {
-    let bytes = message.write_to_bytes().expect("the library creates complete messages");
+    let bytes = message
+        .write_to_bytes()
+        .expect("the library creates complete messages");
     state.write(&bytes);
 }
 
@@ -112,7 +120,10 @@ impl Debug for DebugEntries<'_> {
         let mut map = f.debug_map();
         for entry in self.0 {
             if let Some(change) = decode_change(entry) {
-                map.entry(&entry.index, &(entry.term, format_args!("ConfChangeV2 {{ {change:?} }}")));
+                map.entry(
+                    &entry.index,
+                    &(entry.term, format_args!("ConfChangeV2 {{ {change:?} }}")),
+                );
             } else {
                 let request = (!entry.data.is_empty()).then(|| command::decode(&entry.data));
                 map.entry(&entry.index, &(entry.term, request));

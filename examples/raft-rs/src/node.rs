@@ -4,7 +4,8 @@
 //!
 //! 1. A `Ready` contains new entries, the new term, vote and commit index, and messages.
 //! 2. A leader sends its messages at once. All other messages wait for the write of the `Ready`.
-//! 3. When the write is durable, `on_persist_ready` informs the library, which can then commit the entries.
+//! 3. When the write is durable, `on_persist_ready` informs the library, which can then commit the
+//!    entries.
 
 use std::collections::VecDeque;
 use std::hash::Hasher;
@@ -42,8 +43,8 @@ pub struct Node {
     reads: Reads,
     /// Writes that are not durable yet, each with the number of its `Ready`.
     unsynced: VecDeque<(Ticket, u64)>,
-    /// The write of a received snapshot. Until it is durable, the node ignores all messages and ticks: an
-    /// election would read entries that the snapshot has replaced.
+    /// The write of a received snapshot. Until it is durable, the node ignores all messages and
+    /// ticks: an election would read entries that the snapshot has replaced.
     installing: Option<Ticket>,
     received_snapshot: Option<Arc<Snapshot>>,
     /// The remaining ticks until the leader treats a snapshot as lost.
@@ -105,7 +106,9 @@ impl Process for Node {
 
         let snapshot = store.latest_snapshot().cloned();
         let new_machine = || KvMachine::new(config.max_sessions, ctx.has_monitors());
-        let machine = snapshot.as_ref().map_or_else(new_machine, |snapshot| snapshot.machine.clone());
+        let machine = snapshot
+            .as_ref()
+            .map_or_else(new_machine, |snapshot| snapshot.machine.clone());
         let applied = snapshot.as_ref().map_or(0, |snapshot| snapshot.index);
         ctx.observe(LogEvent::Recovered);
         if let Some(snapshot) = &snapshot {
@@ -115,7 +118,12 @@ impl Process for Node {
         let members = store.members().clone();
 
         let (id, priority) = (to_library_id(ctx.id()), config.priority(ctx.id()));
-        let settings = raft::Config { id, priority, applied, ..config.library.clone() };
+        let settings = raft::Config {
+            id,
+            priority,
+            applied,
+            ..config.library.clone()
+        };
         let library = RawNode::new(&settings, store, &Logger::root(Discard, o!()))
             .unwrap_or_else(|error| panic!("the library does not start: {error}"));
         let mut node = Node {
@@ -153,10 +161,14 @@ impl Process for Node {
             return;
         }
         self.received_snapshot = message.snapshot;
-        if let Some(goal) = message.goal.filter(|goal| goal.term > self.library.raft.term) {
+        if let Some(goal) = message
+            .goal
+            .filter(|goal| goal.term > self.library.raft.term)
+        {
             self.change = MembershipChange::new(*goal);
         }
-        // An error means that the library does not expect the message, for example after a role change.
+        // An error means that the library does not expect the message, for example after a role
+        // change.
         let _ = self.library.step(message.inner);
         self.process_results(ctx);
     }
@@ -170,7 +182,13 @@ impl Process for Node {
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: KvRequest, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: KvRequest,
+        ctx: &mut Context<Self>,
+    ) {
         if self.has_stopped {
             return;
         }
@@ -179,7 +197,11 @@ impl Process for Node {
         }
         if let KvRequest::Read { key } = request {
             self.reads.push(Read { client, id, key });
-        } else if self.library.propose(Vec::new(), command::encode(&request)).is_ok() {
+        } else if self
+            .library
+            .propose(Vec::new(), command::encode(&request))
+            .is_ok()
+        {
             let index = self.library.raft.raft_log.last_index();
             self.proposals.push_back(Proposal { index, client, id });
         } else {
@@ -198,11 +220,18 @@ impl Process for Node {
                 let is_candidate = |id: &u64| *id != raft.id && self.members.voters.contains(id);
                 let followers = raft.prs().iter().filter(|(id, _)| is_candidate(id));
                 let latest = followers.max_by_key(|(id, progress)| (progress.matched, **id));
-                let Some(to) = to.map(to_library_id).or(latest.map(|(id, _)| *id)) else { return };
+                let Some(to) = to.map(to_library_id).or(latest.map(|(id, _)| *id)) else {
+                    return;
+                };
                 self.library.transfer_leader(to);
             }
-            // Ignore the command during another change, because it would start from outdated members.
-            Admin::Change(_) if raft.has_pending_conf() || !self.members.voters_outgoing.is_empty() => return,
+            // Ignore the command during another change, because it would start from outdated
+            // members.
+            Admin::Change(_)
+                if raft.has_pending_conf() || !self.members.voters_outgoing.is_empty() =>
+            {
+                return;
+            }
             Admin::Change(change) => {
                 let draw = |count: usize| ctx.random().between(0, count as u64 - 1) as usize;
                 let goal = change.to_goal(&self.members, self.config.nodes, raft.term, draw);
@@ -213,7 +242,12 @@ impl Process for Node {
         self.process_results(ctx);
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         if self.has_stopped {
             return;
         }
@@ -224,7 +258,13 @@ impl Process for Node {
         if self.installing.is_some_and(|snapshot| snapshot != write) {
             return;
         }
-        let Some(position) = self.unsynced.iter().position(|(ticket, _)| *ticket == write) else { return };
+        let Some(position) = self
+            .unsynced
+            .iter()
+            .position(|(ticket, _)| *ticket == write)
+        else {
+            return;
+        };
         let (_, number) = self.unsynced[position];
         self.unsynced.drain(..=position);
         self.library.on_persist_ready(number);
@@ -244,18 +284,29 @@ impl Process for Node {
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
-        let sets = members::list_voter_sets(&self.members, self.library.store().entries_after(self.applied));
-        sets.into_iter().map(|set| set.into_iter().filter_map(from_library_id).collect()).collect()
+        let sets = members::list_voter_sets(
+            &self.members,
+            self.library.store().entries_after(self.applied),
+        );
+        sets.into_iter()
+            .map(|set| set.into_iter().filter_map(from_library_id).collect())
+            .collect()
     }
 
-    /// Uses the members of the node with the latest log. A removed node can have outdated members, but every
-    /// majority of them includes a node that has the next change.
+    /// Uses the members of the node with the latest log. A removed node can have outdated members,
+    /// but every majority of them includes a node that has the next change.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let (_, latest) = available.iter().max_by_key(|(_, node)| {
             let log = &node.library.raft.raft_log;
             (log.last_term(), log.last_index(), node.applied)
         })?;
-        Some(latest.electorates().into_iter().map(|set| Quorum::majority("voting members", set)).collect())
+        Some(
+            latest
+                .electorates()
+                .into_iter()
+                .map(|set| Quorum::majority("voting members", set))
+                .collect(),
+        )
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
@@ -265,16 +316,25 @@ impl Process for Node {
     fn waits_for(&self) -> Option<String> {
         let raft = &self.library.raft;
         let (commit, last) = (raft.raft_log.committed, raft.raft_log.last_index());
-        let mut progress = format!("in term {}, {commit} of {last} entries committed", raft.term);
+        let mut progress = format!(
+            "in term {}, {commit} of {last} entries committed",
+            raft.term
+        );
         if !members::is_voter(&self.members, raft.id) {
             progress += ", and has no vote";
         }
-        Some(match (self.has_stopped, self.installing, from_library_id(raft.leader_id)) {
-            (true, ..) => return None,
-            (_, Some(_), _) => "waits until a snapshot is durable".to_owned(),
-            (.., Some(leader)) => format!("follows {leader} {progress}"),
-            (.., None) => format!("is a {:?} without a leader {progress}", raft.state),
-        })
+        Some(
+            match (
+                self.has_stopped,
+                self.installing,
+                from_library_id(raft.leader_id),
+            ) {
+                (true, ..) => return None,
+                (_, Some(_), _) => "waits until a snapshot is durable".to_owned(),
+                (.., Some(leader)) => format!("follows {leader} {progress}"),
+                (.., None) => format!("is a {:?} without a leader {progress}", raft.state),
+            },
+        )
     }
 }
 
@@ -284,7 +344,8 @@ impl Node {
         loop {
             self.report_role(ctx);
             self.reads.send_requests(&mut self.library);
-            self.change.advance(&mut self.library, &self.members, &self.config);
+            self.change
+                .advance(&mut self.library, &self.members, &self.config);
             if self.installing.is_some() || !self.library.has_ready() {
                 break;
             }
@@ -324,10 +385,14 @@ impl Node {
         if hard_state.is_none() && entries.is_empty() {
             return;
         }
-        let record = Record::Append { hard_state, entries: entries.clone() };
+        let record = Record::Append {
+            hard_state,
+            entries: entries.clone(),
+        };
         self.library.mut_store().apply(record.clone());
         if ready.must_sync() {
-            self.unsynced.push_back((ctx.persist(record), ready.number()));
+            self.unsynced
+                .push_back((ctx.persist(record), ready.number()));
         } else {
             // Only the commit index has changed. After a crash, the node can learn it again.
             ctx.write(record);
@@ -336,12 +401,21 @@ impl Node {
     }
 
     fn install_snapshot(&mut self, ready: &mut Ready, ctx: &mut Context<Self>) {
-        let snapshot = self.received_snapshot.take().expect("the node has just received this snapshot");
+        let snapshot = self
+            .received_snapshot
+            .take()
+            .expect("the node has just received this snapshot");
         assert_eq!(snapshot.index, ready.snapshot().get_metadata().index);
         let (hard_state, entries) = (ready.hs().cloned(), ready.take_entries());
         let store = self.library.mut_store();
-        store.apply(Record::Snapshot { snapshot: snapshot.clone(), base: (snapshot.index, snapshot.term) });
-        store.apply(Record::Append { hard_state, entries: entries.clone() });
+        store.apply(Record::Snapshot {
+            snapshot: snapshot.clone(),
+            base: (snapshot.index, snapshot.term),
+        });
+        store.apply(Record::Append {
+            hard_state,
+            entries: entries.clone(),
+        });
         let write = ctx.compact(store.to_records());
         self.unsynced.push_back((write, ready.number()));
         self.installing = Some(write);
@@ -355,7 +429,8 @@ impl Node {
     fn send_as_leader(&mut self, inner: eraftpb::Message, ctx: &mut Context<Self>) {
         let to = receiver(&inner);
         if inner.get_msg_type() == MessageType::MsgSnapshot {
-            self.sent_snapshots.push((inner.to, 4 * self.config.library.election_tick));
+            self.sent_snapshots
+                .push((inner.to, 4 * self.config.library.election_tick));
             // The snapshot itself must be durable on the leader.
             ctx.send(to, self.wrap(inner));
         } else {
@@ -373,7 +448,11 @@ impl Node {
             MessageType::MsgTimeoutNow => goal = self.change.goal_for_successor().map(Box::new),
             _ => {}
         }
-        Message { inner, snapshot, goal }
+        Message {
+            inner,
+            snapshot,
+            goal,
+        }
     }
 
     fn apply(&mut self, committed: &[Entry], ctx: &mut Context<Self>) {
@@ -384,14 +463,26 @@ impl Node {
             }
             // A new leader appends an entry without data.
             let has_request = change.is_none() && !entry.data.is_empty();
-            let response = has_request.then(|| command::apply(&entry.data, &mut self.machine)).flatten();
+            let response = has_request
+                .then(|| command::apply(&entry.data, &mut self.machine))
+                .flatten();
             self.applied = entry.index;
             if ctx.has_monitors() {
                 let (index, term, state) = (entry.index, entry.term, self.machine.digest());
-                ctx.observe(LogEvent::Applied { index, term, digest: compute_digest(entry), state });
+                ctx.observe(LogEvent::Applied {
+                    index,
+                    term,
+                    digest: compute_digest(entry),
+                    state,
+                });
             }
-            let has_client = self.proposals.front().is_some_and(|proposal| proposal.index == entry.index);
-            if has_client && let (Some(proposal), Some(response)) = (self.proposals.pop_front(), response) {
+            let has_client = self
+                .proposals
+                .front()
+                .is_some_and(|proposal| proposal.index == entry.index);
+            if has_client
+                && let (Some(proposal), Some(response)) = (self.proposals.pop_front(), response)
+            {
                 ctx.reply(proposal.client, proposal.id, response);
             }
         }
@@ -403,22 +494,28 @@ impl Node {
     }
 
     fn apply_change(&mut self, change: &ConfChangeV2) {
-        self.members = self.library.apply_conf_change(change).expect("a leader proposes only valid changes");
+        self.members = self
+            .library
+            .apply_conf_change(change)
+            .expect("a leader proposes only valid changes");
         let raft = &mut self.library.raft;
-        let is_removed_leader = raft.state == StateRole::Leader && !members::is_voter(&self.members, raft.id);
-        // The library would stay leader, and panic at its next commit. The node keeps running as a follower,
-        // because voters that have not applied the removal can need its vote.
+        let is_removed_leader =
+            raft.state == StateRole::Leader && !members::is_voter(&self.members, raft.id);
+        // The library would stay leader, and panic at its next commit. The node keeps running as a
+        // follower, because voters that have not applied the removal can need its vote.
         if is_removed_leader && self.config.leader_removal != LeaderRemoval::Stay {
             raft.become_follower(raft.term, INVALID_ID);
         }
     }
 
-    /// A snapshot after each membership change stores the members atomically with the applied index. A new
-    /// member also needs this snapshot, because the library rejects a snapshot that does not list the receiver.
+    /// A snapshot after each membership change stores the members atomically with the applied
+    /// index. A new member also needs this snapshot, because the library rejects a snapshot that
+    /// does not list the receiver.
     fn take_snapshot_if_due(&mut self, ctx: &mut Context<Self>) {
         let store = self.library.mut_store();
         let covered = store.latest_snapshot().map_or(0, |snapshot| snapshot.index);
-        if self.applied - covered >= self.config.snapshot_after || *store.members() != self.members {
+        if self.applied - covered >= self.config.snapshot_after || *store.members() != self.members
+        {
             store.take_snapshot(
                 self.applied,
                 self.config.snapshot_keep,
@@ -437,7 +534,8 @@ impl Node {
         for (follower, _) in self.sent_snapshots.extract_if(.., |(_, ticks)| *ticks == 0) {
             let progress = self.library.raft.prs().get(follower);
             if progress.is_some_and(|progress| progress.state == ProgressState::Snapshot) {
-                self.library.report_snapshot(follower, SnapshotStatus::Failure);
+                self.library
+                    .report_snapshot(follower, SnapshotStatus::Failure);
             }
         }
     }
@@ -469,7 +567,9 @@ impl Node {
         {
             ctx.observe(LogEvent::Follows { leader, term });
         }
-        self.library.raft.set_randomized_election_timeout(self.election_timeout);
+        self.library
+            .raft
+            .set_randomized_election_timeout(self.election_timeout);
     }
 
     fn draw_election_timeout(&mut self, ctx: &mut Context<Self>) {
@@ -481,16 +581,25 @@ impl Node {
     fn report_commit_index(&mut self, ctx: &mut Context<Self>) {
         let raft = &self.library.raft;
         let (index, term) = (raft.raft_log.committed, raft.term);
-        if index > std::mem::replace(&mut self.commit_index, index) && raft.state == StateRole::Leader {
+        if index > std::mem::replace(&mut self.commit_index, index)
+            && raft.state == StateRole::Leader
+        {
             ctx.observe(LogEvent::Committed { index, term });
         }
     }
 
-    /// The next leader may still commit these requests. Sessions prevent that a retry is applied twice.
+    /// The next leader may still commit these requests. Sessions prevent that a retry is applied
+    /// twice.
     fn redirect_clients(&mut self, ctx: &mut Context<Self>) {
         self.sent_snapshots.clear();
-        let proposals = self.proposals.drain(..).map(|proposal| (proposal.client, proposal.id));
-        let reads = self.reads.take_unconfirmed().map(|read| (read.client, read.id));
+        let proposals = self
+            .proposals
+            .drain(..)
+            .map(|proposal| (proposal.client, proposal.id));
+        let reads = self
+            .reads
+            .take_unconfirmed()
+            .map(|read| (read.client, read.id));
         for (client, id) in proposals.chain(reads).collect::<Vec<_>>() {
             self.redirect(client, id, ctx);
         }
@@ -506,7 +615,10 @@ impl Node {
     fn stop(&mut self, ctx: &mut Context<Self>) {
         self.has_stopped = true;
         ctx.cancel_timer(Timer::Tick);
-        ctx.observe(LogEvent::Role { role: monitor::Role::Stopped, term: self.library.raft.term });
+        ctx.observe(LogEvent::Role {
+            role: monitor::Role::Stopped,
+            term: self.library.raft.term,
+        });
     }
 }
 
@@ -518,7 +630,8 @@ fn compute_digest(entry: &Entry) -> u64 {
     let mut digest = Digest::new();
     digest.write(&entry.data);
     if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
-        // The entry that leaves a joint configuration has the same data as the first entry of a leader.
+        // The entry that leaves a joint configuration has the same data as the first entry of a
+        // leader.
         digest.write_u8(1);
     }
     digest.value()
@@ -528,7 +641,11 @@ fn observe_entries(entries: &[Entry], committed: u64, ctx: &mut Context<Node>) {
     if ctx.has_monitors() {
         for entry in entries {
             let (index, term, digest) = (entry.index, entry.term, compute_digest(entry));
-            ctx.observe(LogEvent::Appended { index, term, digest });
+            ctx.observe(LogEvent::Appended {
+                index,
+                term,
+                digest,
+            });
             if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
                 ctx.observe(LogEvent::Configured { index, committed });
             }
@@ -537,6 +654,15 @@ fn observe_entries(entries: &[Entry], committed: u64, ctx: &mut Context<Node>) {
 }
 
 fn observe_snapshot(snapshot: &Snapshot, ctx: &mut Context<Node>) {
-    let Snapshot { index, term, machine, .. } = snapshot;
-    ctx.observe(LogEvent::Restored { index: *index, term: *term, state: machine.digest() });
+    let Snapshot {
+        index,
+        term,
+        machine,
+        ..
+    } = snapshot;
+    ctx.observe(LogEvent::Restored {
+        index: *index,
+        term: *term,
+        state: machine.digest(),
+    });
 }

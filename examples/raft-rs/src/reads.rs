@@ -36,20 +36,26 @@ impl Reads {
     pub fn on_confirmed(&mut self, state: &ReadState) {
         let is_confirmed = |(number, _): &mut (Vec<u8>, Read)| *number == state.request_ctx;
         let confirmed = self.requested.extract_if(.., is_confirmed);
-        self.confirmed.extend(confirmed.map(|(_, read)| (state.index, read)));
+        self.confirmed
+            .extend(confirmed.map(|(_, read)| (state.index, read)));
     }
 
     pub fn answer<P>(&mut self, applied: u64, machine: &KvMachine, ctx: &mut Context<P>)
     where
         P: Process<Response = KvResponse>,
     {
-        for (_, read) in self.confirmed.extract_if(.., |(index, _)| *index <= applied) {
+        for (_, read) in self
+            .confirmed
+            .extract_if(.., |(index, _)| *index <= applied)
+        {
             read.send_value(machine, ctx);
         }
     }
 
     /// Returns the reads that the library forgets if the leader steps down.
     pub fn take_unconfirmed(&mut self) -> impl Iterator<Item = Read> {
-        self.queued.drain(..).chain(self.requested.drain(..).map(|(_, read)| read))
+        self.queued
+            .drain(..)
+            .chain(self.requested.drain(..).map(|(_, read)| read))
     }
 }

@@ -29,24 +29,39 @@ impl Hash for Snapshot {
 
 impl Debug for Snapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Snapshot").field("index", &self.index).field("term", &self.term).finish()
+        f.debug_struct("Snapshot")
+            .field("index", &self.index)
+            .field("term", &self.term)
+            .finish()
     }
 }
 
 #[derive(Clone)]
 pub enum Record {
-    /// The first record after a compaction. `base` has the index and the term of the last discarded entry.
-    Snapshot { snapshot: Arc<Snapshot>, base: (u64, u64) },
+    /// The first record after a compaction. `base` has the index and the term of the last discarded
+    /// entry.
+    Snapshot {
+        snapshot: Arc<Snapshot>,
+        base: (u64, u64),
+    },
     /// The entries replace the log from their first index on.
-    Append { hard_state: Option<HardState>, entries: Vec<Entry> },
+    Append {
+        hard_state: Option<HardState>,
+        entries: Vec<Entry>,
+    },
 }
 
 impl Hash for Record {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
             Record::Snapshot { snapshot, base } => (snapshot, base).hash(state),
-            Record::Append { hard_state, entries } => {
-                hard_state.iter().for_each(|hard_state| hash_encoded(hard_state, state));
+            Record::Append {
+                hard_state,
+                entries,
+            } => {
+                hard_state
+                    .iter()
+                    .for_each(|hard_state| hash_encoded(hard_state, state));
                 entries.iter().for_each(|entry| hash_encoded(entry, state));
             }
         }
@@ -56,10 +71,15 @@ impl Hash for Record {
 impl Debug for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Record::Snapshot { snapshot, base } => {
-                f.debug_struct("Snapshot").field("snapshot", snapshot).field("base", base).finish()
-            }
-            Record::Append { hard_state, entries } => f
+            Record::Snapshot { snapshot, base } => f
+                .debug_struct("Snapshot")
+                .field("snapshot", snapshot)
+                .field("base", base)
+                .finish(),
+            Record::Append {
+                hard_state,
+                entries,
+            } => f
                 .debug_struct("Append")
                 .field("hard_state", hard_state)
                 .field("entries", &DebugEntries(entries))
@@ -71,8 +91,13 @@ impl Debug for Record {
 impl Payload for Record {
     fn size(&self) -> u32 {
         match self {
-            Record::Snapshot { snapshot, .. } => u32::try_from(snapshot.machine.size()).unwrap_or(u32::MAX),
-            Record::Append { hard_state, entries } => {
+            Record::Snapshot { snapshot, .. } => {
+                u32::try_from(snapshot.machine.size()).unwrap_or(u32::MAX)
+            }
+            Record::Append {
+                hard_state,
+                entries,
+            } => {
                 let hard_state = hard_state.as_ref().map_or(0, HardState::compute_size);
                 hard_state + entries.iter().map(Entry::compute_size).sum::<u32>()
             }
@@ -94,7 +119,10 @@ pub struct LogStore {
 
 impl LogStore {
     pub fn new(initial_members: ConfState, term: u64) -> Self {
-        let hard_state = HardState { term, ..HardState::default() };
+        let hard_state = HardState {
+            term,
+            ..HardState::default()
+        };
         LogStore {
             initial_members,
             hard_state,
@@ -111,15 +139,19 @@ impl LogStore {
                 (self.snapshot, self.base) = (Some(snapshot), base);
                 self.entries.clear();
             }
-            Record::Append { hard_state, entries } => {
+            Record::Append {
+                hard_state,
+                entries,
+            } => {
                 if let Some(hard_state) = hard_state {
                     self.hard_state = hard_state;
                 }
                 if let Some(first) = entries.first() {
-                    let position =
-                        self.position(first.index).filter(|position| *position <= self.entries.len());
-                    let position =
-                        position.unwrap_or_else(|| panic!("a gap in the log before {}", first.index));
+                    let position = self
+                        .position(first.index)
+                        .filter(|position| *position <= self.entries.len());
+                    let position = position
+                        .unwrap_or_else(|| panic!("a gap in the log before {}", first.index));
                     self.entries.truncate(position);
                     self.entries.extend(entries);
                 }
@@ -129,16 +161,27 @@ impl LogStore {
 
     /// Returns records that have the same content as all earlier records.
     pub fn to_records(&self) -> Vec<Record> {
-        let snapshot = self.snapshot.clone().map(|snapshot| Record::Snapshot { snapshot, base: self.base });
-        let append =
-            Record::Append { hard_state: Some(self.hard_state.clone()), entries: self.entries.clone() };
+        let snapshot = self.snapshot.clone().map(|snapshot| Record::Snapshot {
+            snapshot,
+            base: self.base,
+        });
+        let append = Record::Append {
+            hard_state: Some(self.hard_state.clone()),
+            entries: self.entries.clone(),
+        };
         snapshot.into_iter().chain([append]).collect()
     }
 
-    /// Replaces the log up to `index` by a snapshot. The last `keep` of these entries stay in the log.
+    /// Replaces the log up to `index` by a snapshot. The last `keep` of these entries stay in the
+    /// log.
     pub fn take_snapshot(&mut self, index: u64, keep: u64, machine: KvMachine, members: ConfState) {
         let term = self.term(index).expect("an applied entry is in the log");
-        self.previous_snapshot = self.snapshot.replace(Arc::new(Snapshot { index, term, machine, members }));
+        self.previous_snapshot = self.snapshot.replace(Arc::new(Snapshot {
+            index,
+            term,
+            machine,
+            members,
+        }));
         let base = index.saturating_sub(keep);
         if let Some(position) = self.position(base) {
             self.base = (base, self.entries[position].term);
@@ -151,12 +194,18 @@ impl LogStore {
     }
 
     pub fn find_snapshot(&self, index: u64) -> Option<&Arc<Snapshot>> {
-        self.snapshot.iter().chain(&self.previous_snapshot).find(|snapshot| snapshot.index == index)
+        self.snapshot
+            .iter()
+            .chain(&self.previous_snapshot)
+            .find(|snapshot| snapshot.index == index)
     }
 
-    /// Returns the members at the index of the latest snapshot, where a restarted node resumes applying.
+    /// Returns the members at the index of the latest snapshot, where a restarted node resumes
+    /// applying.
     pub fn members(&self) -> &ConfState {
-        self.snapshot.as_ref().map_or(&self.initial_members, |snapshot| &snapshot.members)
+        self.snapshot
+            .as_ref()
+            .map_or(&self.initial_members, |snapshot| &snapshot.members)
     }
 
     pub fn entries_after(&self, index: u64) -> &[Entry] {
@@ -164,13 +213,18 @@ impl LogStore {
     }
 
     fn position(&self, index: u64) -> Option<usize> {
-        index.checked_sub(self.base.0 + 1).map(|position| position as usize)
+        index
+            .checked_sub(self.base.0 + 1)
+            .map(|position| position as usize)
     }
 }
 
 impl Storage for LogStore {
     fn initial_state(&self) -> raft::Result<RaftState> {
-        Ok(RaftState::new(self.hard_state.clone(), self.members().clone()))
+        Ok(RaftState::new(
+            self.hard_state.clone(),
+            self.members().clone(),
+        ))
     }
 
     fn entries(
@@ -193,7 +247,11 @@ impl Storage for LogStore {
             return Ok(self.base.1);
         }
         let position = self.position(index).ok_or(StorageError::Compacted)?;
-        Ok(self.entries.get(position).ok_or(StorageError::Unavailable)?.term)
+        Ok(self
+            .entries
+            .get(position)
+            .ok_or(StorageError::Unavailable)?
+            .term)
     }
 
     fn first_index(&self) -> raft::Result<u64> {
@@ -205,7 +263,10 @@ impl Storage for LogStore {
     }
 
     fn snapshot(&self, request_index: u64, _: u64) -> raft::Result<eraftpb::Snapshot> {
-        let latest = self.snapshot.as_ref().filter(|snapshot| snapshot.index >= request_index);
+        let latest = self
+            .snapshot
+            .as_ref()
+            .filter(|snapshot| snapshot.index >= request_index);
         let latest = latest.ok_or(StorageError::SnapshotTemporarilyUnavailable)?;
         let mut snapshot = eraftpb::Snapshot::default();
         let metadata = snapshot.mut_metadata();

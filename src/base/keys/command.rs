@@ -38,7 +38,9 @@ impl AdminCommand {
     pub fn command_regex(&self) -> String {
         match self.nodes {
             AdminArguments::None => self.name.to_owned(),
-            AdminArguments::UpTo([_]) | AdminArguments::Numbers([_]) => format!(r"{}(\s+[0-9]+)?", self.name),
+            AdminArguments::UpTo([_]) | AdminArguments::Numbers([_]) => {
+                format!(r"{}(\s+[0-9]+)?", self.name)
+            }
             AdminArguments::UpTo(parts) | AdminArguments::Numbers(parts) => {
                 format!(r"{}(\s+[0-9]+){{0,{}}}", self.name, parts.len())
             }
@@ -67,7 +69,8 @@ pub struct AdminRequest<'a> {
 }
 
 impl AdminRequest<'_> {
-    /// Returns `None` if the target nodes are known only during the run, as for the target `leader`.
+    /// Returns `None` if the target nodes are known only during the run, as for the target
+    /// `leader`.
     pub fn target_nodes(&self) -> Option<&[NodeId]> {
         match self.to {
             Target::Nodes(nodes) | Target::Place { nodes, .. } => Some(nodes),
@@ -84,7 +87,14 @@ mod tests {
     #[test]
     fn command_usage_has_optional_parts_in_brackets() {
         let usage = |nodes| {
-            AdminCommand { name: "do", doc: "", nodes, changes_members: false, needs: "" }.usage_text()
+            AdminCommand {
+                name: "do",
+                doc: "",
+                nodes,
+                changes_members: false,
+                needs: "",
+            }
+            .usage_text()
         };
         assert_eq!(usage(AdminArguments::None), "do");
         assert_eq!(usage(AdminArguments::UpTo(&["NODE"])), "do [NODE]");

@@ -5,7 +5,8 @@ use std::convert::Infallible;
 use super::{KeyKind, Settings, Target, parse_duration};
 use crate::base::{Latency, NodeId, Probability, SimDuration};
 
-/// Declares a struct with the settings of a protocol. Each field contains the value of a scenario key.
+/// Declares a struct with the settings of a protocol. Each field contains the value of a scenario
+/// key.
 ///
 /// ```
 /// use atropos::{base::keys::Settings, prelude::*};
@@ -47,7 +48,8 @@ use crate::base::{Latency, NodeId, Probability, SimDuration};
 /// mix: Mix => Mix::read(settings), Mix::KEYS;                  // struct `Mix` with its own scenario keys
 /// ```
 ///
-/// A default can depend on earlier fields or function arguments. The documentation omits computed defaults.
+/// A default can depend on earlier fields or function arguments. The documentation omits computed
+/// defaults.
 #[macro_export]
 macro_rules! settings {
     (
@@ -93,7 +95,8 @@ macro_rules! settings {
         }
     };
 
-    // Lists the scenario keys of a struct field. The field `sync as disk` has the key `disk`, not `sync`.
+    // Lists the scenario keys of a struct field. The field `sync as disk` has the key `disk`, not
+    // `sync`.
     (@keys [$key:ident $($field:ident)?] [$since:literal $($first:literal)?] $doc:expr, $type:ty
         = $default:expr $(, $kind:expr $(, $toml:literal)?)?) => {
         &[keys::Key {
@@ -123,7 +126,8 @@ macro_rules! settings {
     (@default $type:ty, $default:expr) => { $default };
 }
 
-/// Declares a list of scenario keys, such as `seed = 0, KeyKind::Seed;` for a seed with the default 0.
+/// Declares a list of scenario keys, such as `seed = 0, KeyKind::Seed;` for a seed with the
+/// default 0.
 macro_rules! keys {
     ($($(#[doc = $doc:literal])+ $key:ident = $default:tt, $kind:expr;)+) => {{
         use $crate::base::keys::{Key, declare};
@@ -136,7 +140,8 @@ macro_rules! keys {
     (@toml $default:tt) => { Some(stringify!($default)) };
 }
 
-/// Declares an enum for [`settings!`](crate::settings!). In scenarios, `joint` selects `Joint = "joint"`.
+/// Declares an enum for [`settings!`](crate::settings!). In scenarios, `joint` selects
+/// `Joint = "joint"`.
 #[macro_export]
 macro_rules! choices {
     (
@@ -200,7 +205,8 @@ pub(crate) use keys;
 /// A Rust type that can store the value of a scenario key.
 #[diagnostic::on_unimplemented(message = "a scenario cannot set a `{Self}`")]
 pub trait SettingType: Sized {
-    /// The type of default values in [`settings!`](crate::settings!), such as `&str` for a duration.
+    /// The type of default values in [`settings!`](crate::settings!), such as `&str` for a
+    /// duration.
     type Literal;
 
     fn from_literal(literal: Self::Literal) -> Self;
@@ -211,7 +217,8 @@ pub trait SettingType: Sized {
 /// Implemented by types such as `bool`, for which a scenario key needs no explicit range.
 #[diagnostic::on_unimplemented(
     message = "a key with a `{Self}` needs a range",
-    note = "add it after the default, as in `pub nodes: u32 = 5, KeyKind::count(1..=100, \"nodes\");`"
+    note = "add it after the default, as in `pub nodes: u32 = 5, KeyKind::count(1..=100, \
+         \"nodes\");`"
 )]
 pub trait HasDefaultRange: SettingType {
     const KIND: KeyKind;
@@ -241,13 +248,48 @@ setting!(u32, u32, |count| count, count as u32);
 setting!(usize, usize, |count| count, count as usize);
 setting!(f64, f64, |number| number, float);
 setting!(bool, bool, |flag| flag, bool, KeyKind::Bool);
-setting!(SimDuration, &'static str, |text| parse_default_duration(text), duration);
-setting!(Latency, &'static str, |text| parse_default_duration(text).into(), latency, KeyKind::Latency);
-setting!(Probability, f64, |share| parse_default_probability(share), probability, KeyKind::Probability);
-setting!(String, &'static str, |text| text.to_owned(), text, KeyKind::Text);
+setting!(
+    SimDuration,
+    &'static str,
+    |text| parse_default_duration(text),
+    duration
+);
+setting!(
+    Latency,
+    &'static str,
+    |text| parse_default_duration(text).into(),
+    latency,
+    KeyKind::Latency
+);
+setting!(
+    Probability,
+    f64,
+    |share| parse_default_probability(share),
+    probability,
+    KeyKind::Probability
+);
+setting!(
+    String,
+    &'static str,
+    |text| text.to_owned(),
+    text,
+    KeyKind::Text
+);
 setting!(Vec<String>, Infallible, |none| match none {}, texts);
-setting!(Target, Infallible, |none| match none {}, target, KeyKind::Target);
-setting!(Vec<NodeId>, Infallible, |none| match none {}, nodes, KeyKind::Nodes);
+setting!(
+    Target,
+    Infallible,
+    |none| match none {},
+    target,
+    KeyKind::Target
+);
+setting!(
+    Vec<NodeId>,
+    Infallible,
+    |none| match none {},
+    nodes,
+    KeyKind::Nodes
+);
 
 impl<T: SettingType> SettingType for Option<T> {
     type Literal = Infallible;
@@ -266,7 +308,8 @@ impl<T: HasDefaultRange> HasDefaultRange for Option<T> {
 }
 
 fn parse_default_duration(text: &str) -> SimDuration {
-    parse_duration(text).unwrap_or_else(|problem| panic!("the default `{text}` is no duration: {problem}"))
+    parse_duration(text)
+        .unwrap_or_else(|problem| panic!("the default `{text}` is no duration: {problem}"))
 }
 
 fn parse_default_probability(share: f64) -> Probability {
@@ -362,20 +405,35 @@ mod tests {
 
     #[test]
     fn struct_fields_become_scenario_keys() {
-        let keys: Vec<_> =
-            ExampleConfig::KEYS.iter().map(|key| (key.name, key.default, key.doc, key.since)).collect();
+        let keys: Vec<_> = ExampleConfig::KEYS
+            .iter()
+            .map(|key| (key.name, key.default, key.doc, key.since))
+            .collect();
         assert_eq!(
             keys,
             [
-                ("voters", None, "Number of voters. By default, all nodes are voters.", "0.1"),
+                (
+                    "voters",
+                    None,
+                    "Number of voters. By default, all nodes are voters.",
+                    "0.1"
+                ),
                 ("writes", Some("2"), "Share of writes.", "0.1"),
                 ("timeout", Some("\"150ms\""), "Shortest timeout.", "0.2"),
                 ("reads", Some("\"leader\""), "How reads are served.", "0.1"),
-                ("sync", Some("{ uniform = [\"1ms\", \"2ms\"] }"), "Latency of a disk.", "0.1"),
+                (
+                    "sync",
+                    Some("{ uniform = [\"1ms\", \"2ms\"] }"),
+                    "Latency of a disk.",
+                    "0.1"
+                ),
                 ("limit", None, "Maximum size.", "0.1"),
             ]
         );
-        assert_eq!(ExampleConfig::KEYS[3].kind, KeyKind::Choice(&["leader", "any-node"]));
+        assert_eq!(
+            ExampleConfig::KEYS[3].kind,
+            KeyKind::Choice(&["leader", "any-node"])
+        );
     }
 
     #[test]
@@ -396,8 +454,12 @@ mod tests {
             settings.insert_setting(key, SettingValue::Count(value));
         }
         settings.insert_setting("reads", SettingValue::Text("any-node".to_owned()));
-        (expected.voters, expected.mix.writes, expected.limit, expected.mode) =
-            (3, 0, Some(7), NodesServingReads::Any);
+        (
+            expected.voters,
+            expected.mix.writes,
+            expected.limit,
+            expected.mode,
+        ) = (3, 0, Some(7), NodesServingReads::Any);
         assert_eq!(ExampleConfig::read_config(&settings, 5), expected);
     }
 }

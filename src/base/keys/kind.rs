@@ -7,16 +7,26 @@ use crate::base::SimDuration;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum KeyKind {
-    Duration { min: SimDuration, max: SimDuration },
+    Duration {
+        min: SimDuration,
+        max: SimDuration,
+    },
     // The unit is a noun such as `nodes`. A plain number has an empty unit.
-    Count { min: u64, max: u64, unit: &'static str },
+    Count {
+        min: u64,
+        max: u64,
+        unit: &'static str,
+    },
     // The scenario key has the name of a role, and its value is the number of nodes with this role.
     // If only one role has no number and no default, it gets the remaining `nodes`.
     NodesOfRole,
     // Like `NodesOfRole`, but the number of nodes can be 0.
     NodesOfOptionalRole,
     Probability,
-    Float { min: f64, max: f64 },
+    Float {
+        min: f64,
+        max: f64,
+    },
     Bool,
     Text,
     // The path is relative to the folder of the scenario.
@@ -30,7 +40,10 @@ pub enum KeyKind {
     // The latency is, for example, `"1ms"` or `{ uniform = ["1ms", "3ms"] }`.
     Latency,
     // `max` limits a single duration. The samples of a distribution are at most one day long.
-    DurationOrLatency { min: SimDuration, max: SimDuration },
+    DurationOrLatency {
+        min: SimDuration,
+        max: SimDuration,
+    },
     // The word `minority` means the largest number below half of the nodes.
     Quota,
     Node,
@@ -52,7 +65,8 @@ pub enum KeyKind {
 }
 
 choices! {
-    /// Items that a scenario selects by name. Errors name the kind of item, as in "unknown fault `crush`".
+    /// Items that a scenario selects by name. Errors name the kind of item, as in "unknown fault
+    /// `crush`".
     pub enum ScenarioItem {
         /// Protocols.
         Protocol = "protocol",
@@ -81,11 +95,17 @@ choices! {
 
 impl KeyKind {
     /// The range for timeouts and intervals of protocols, from 1 µs to 1 h.
-    pub const TIMEOUT: KeyKind =
-        KeyKind::Duration { min: SimDuration::from_us(1), max: SimDuration::from_secs(3_600) };
+    pub const TIMEOUT: KeyKind = KeyKind::Duration {
+        min: SimDuration::from_us(1),
+        max: SimDuration::from_secs(3_600),
+    };
 
     pub const fn count(range: RangeInclusive<u64>, unit: &'static str) -> Self {
-        KeyKind::Count { min: *range.start(), max: *range.end(), unit }
+        KeyKind::Count {
+            min: *range.start(),
+            max: *range.end(),
+            unit,
+        }
     }
 
     pub(crate) const fn is_role(self) -> bool {
@@ -97,7 +117,9 @@ impl KeyKind {
         match self {
             KeyKind::Duration { .. } => "duration",
             KeyKind::Count { .. } => "whole number",
-            KeyKind::NodesOfRole | KeyKind::NodesOfOptionalRole | KeyKind::Quota => "number of nodes",
+            KeyKind::NodesOfRole | KeyKind::NodesOfOptionalRole | KeyKind::Quota => {
+                "number of nodes"
+            }
             KeyKind::Probability => "probability",
             KeyKind::Float { .. } => "number",
             KeyKind::Bool => "true or false",
@@ -131,10 +153,18 @@ impl KeyKind {
     }
 
     pub fn describe_range(self) -> Option<String> {
-        let range = |min, max| format!("{} to {}", format_duration_limit(min), format_duration_limit(max));
+        let range = |min, max| {
+            format!(
+                "{} to {}",
+                format_duration_limit(min),
+                format_duration_limit(max)
+            )
+        };
         Some(match self {
             KeyKind::Duration { min, max } => range(min, max),
-            KeyKind::Count { min, max: u64::MAX, .. } => format!("{min} or more"),
+            KeyKind::Count {
+                min, max: u64::MAX, ..
+            } => format!("{min} or more"),
             KeyKind::NodesOfOptionalRole => "0 or more".to_owned(),
             KeyKind::NodesOfRole => "1 or more".to_owned(),
             KeyKind::Count { min, max, .. } => format!("{min} to {max}"),
@@ -150,13 +180,20 @@ impl KeyKind {
                 "0 to `nodes` - 1, or a place such as zone:eu-west-1/a".to_owned()
             }
             KeyKind::Target => format!(
-                "a node, a list of nodes, {{ random = N }}, {}, or a place such as zone:eu-west-1/a",
+                "a node, a list of nodes, {{ random = N }}, {}, or a place such as \
+                 zone:eu-west-1/a",
                 Target::WORDS.join(", ")
             ),
             KeyKind::MomentCondition => {
-                "the name of a moment, or { moment = NAME, since = TIME, nth = N, after = DURATION, chance = P }".to_owned()
+                "the name of a moment, or { moment = NAME, since = TIME, nth = N, after = \
+                 DURATION, chance = P }"
+                    .to_owned()
             }
-            KeyKind::Moments(all) => all.iter().map(|moment| moment.name).collect::<Vec<_>>().join(", "),
+            KeyKind::Moments(all) => all
+                .iter()
+                .map(|moment| moment.name)
+                .collect::<Vec<_>>()
+                .join(", "),
             KeyKind::Places => "each a region, `region/zone` or `region/zone/rack`".to_owned(),
             _ => return None,
         })

@@ -1,9 +1,10 @@
 //! The names, types, defaults and documentation of scenario keys.
 //!
-//! Each module declares its own keys. The scenario reader and the documentation use the declarations.
+//! Each module declares its own keys. The scenario reader and the documentation use the
+//! declarations.
 //!
-//! A new key with a literal default changes the fingerprint of every scenario that has the section of the key.
-//! atropos then reports that the settings of stored results have changed.
+//! A new key with a literal default changes the fingerprint of every scenario that has the section
+//! of the key. atropos then reports that the settings of stored results have changed.
 
 mod command;
 pub(crate) mod declare;
@@ -24,12 +25,15 @@ pub use kind::{KeyKind, ScenarioItem};
 pub use moment::{Moment, MomentCondition};
 pub use target::Target;
 pub(crate) use text::quote_input;
-pub use text::{DURATION_UNITS, format_duration_limit, format_exact_duration, parse_duration, shorten_text};
+pub use text::{
+    DURATION_UNITS, format_duration_limit, format_exact_duration, parse_duration, shorten_text,
+};
 pub use value::{KeyProblem, ReferencedFile, SettingValue, Settings};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Section {
-    /// The name of the TOML table, such as `network`. The top level of the scenario file has an empty name.
+    /// The name of the TOML table, such as `network`. The top level of the scenario file has an
+    /// empty name.
     pub name: &'static str,
     pub doc: &'static str,
     pub keys: &'static [Key],
@@ -47,12 +51,21 @@ pub struct Key {
 
 impl Key {
     pub const fn new(name: &'static str, kind: KeyKind, doc: &'static str) -> Self {
-        Key { name, kind, default: None, doc, since: "0.1" }
+        Key {
+            name,
+            kind,
+            default: None,
+            doc,
+            since: "0.1",
+        }
     }
 
     /// Sets the default to a TOML value. A string includes its quotes, as in `"50ms"`.
     pub const fn with_default(self, toml: &'static str) -> Self {
-        Key { default: Some(toml), ..self }
+        Key {
+            default: Some(toml),
+            ..self
+        }
     }
 }
 
@@ -76,9 +89,11 @@ pub struct Variation {
     pub key: &'static str,
     /// The values from which swarm testing selects, each with the same probability.
     pub values: &'static [VariedValue],
-    /// The protocol does not tolerate the faults in `unless` while the setting has one of the `values`.
+    /// The protocol does not tolerate the faults in `unless` while the setting has one of the
+    /// `values`.
     pub unless: &'static [&'static str],
-    /// In runs with one of the `requiring_faults`, swarm testing always selects one of the `values`.
+    /// In runs with one of the `requiring_faults`, swarm testing always selects one of the
+    /// `values`.
     pub requiring_faults: &'static [&'static str],
     /// In runs with one of the `excluded_faults`, swarm testing never varies the setting.
     pub excluded_faults: &'static [&'static str],
@@ -86,7 +101,13 @@ pub struct Variation {
 
 impl Variation {
     pub const fn new(key: &'static str, values: &'static [VariedValue]) -> Self {
-        Variation { key, values, unless: &[], requiring_faults: &[], excluded_faults: &[] }
+        Variation {
+            key,
+            values,
+            unless: &[],
+            requiring_faults: &[],
+            excluded_faults: &[],
+        }
     }
 }
 
@@ -101,8 +122,8 @@ pub enum VariedValue {
     Duration(SimDuration),
     /// A value that is valid only together with certain values of other settings.
     With(&'static VariedValue, &'static [(&'static str, VariedValue)]),
-    /// A value that reveals bugs mainly together with certain kinds of fault. In seeds with faults at critical
-    /// moments, swarm testing adds each of these kinds with the probability 1/2.
+    /// A value that reveals bugs mainly together with certain kinds of fault. In seeds with faults
+    /// at critical moments, swarm testing adds each of these kinds with the probability 1/2.
     WithFaults(&'static VariedValue, &'static [&'static str]),
 }
 
@@ -118,10 +139,14 @@ impl VariedValue {
             VariedValue::Count(count) => SettingValue::Count(count),
             VariedValue::Word(word) => SettingValue::Text(word.to_owned()),
             VariedValue::Duration(duration) => SettingValue::Duration(duration),
-            VariedValue::WithFaults(value, _) => return value.store_value_in_settings(key, settings),
+            VariedValue::WithFaults(value, _) => {
+                return value.store_value_in_settings(key, settings);
+            }
             VariedValue::With(value, others) => {
                 value.store_value_in_settings(key, settings);
-                return others.iter().for_each(|(key, value)| value.store_value_in_settings(key, settings));
+                return others
+                    .iter()
+                    .for_each(|(key, value)| value.store_value_in_settings(key, settings));
             }
         };
         settings.insert_setting(key, value);

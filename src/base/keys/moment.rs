@@ -25,8 +25,8 @@ impl Moment {
 #[derive(Clone, PartialEq, Debug)]
 pub struct MomentCondition {
     pub moment: String,
-    /// If `nth` is `None`, the fault can occur whenever a node reaches the moment. Repetitions by the same
-    /// node within a millisecond do not count.
+    /// If `nth` is `None`, the fault can occur whenever a node reaches the moment. Repetitions by
+    /// the same node within a millisecond do not count.
     pub nth: Option<u64>,
     pub after: Latency,
     pub chance: Probability,
@@ -37,7 +37,13 @@ pub struct MomentCondition {
 impl MomentCondition {
     pub fn new(moment: impl Into<String>) -> Self {
         let (after, chance) = (Latency::ZERO, Probability::ALWAYS);
-        MomentCondition { moment: moment.into(), nth: None, after, chance, since: SimTime::ZERO }
+        MomentCondition {
+            moment: moment.into(),
+            nth: None,
+            after,
+            chance,
+            since: SimTime::ZERO,
+        }
     }
 }
 

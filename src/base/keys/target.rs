@@ -17,7 +17,8 @@ pub enum Target {
     All,
     /// The node that reached the critical moment in the key `when`.
     Itself,
-    /// The other node at the critical moment in the key `when`, such as the candidate that received a vote.
+    /// The other node at the critical moment in the key `when`, such as the candidate that received
+    /// a vote.
     Peer,
     Place {
         /// The kind of place is `region`, `zone` or `rack`.
@@ -29,7 +30,8 @@ pub enum Target {
     Role {
         name: String,
         nodes: Vec<NodeId>,
-        /// A target in [`Target::WORDS`] that selects among the nodes with the role, such as `leader`.
+        /// A target in [`Target::WORDS`] that selects among the nodes with the role, such as
+        /// `leader`.
         target: Box<Target>,
     },
     /// A random available member that does not lead. Without a leader, the fault hits no node.
@@ -37,34 +39,53 @@ pub enum Target {
 }
 
 impl Target {
-    pub const WORDS: [&'static str; 8] =
-        ["leader", "follower", "random", "minority", "next", "all", "itself", "peer"];
+    pub const WORDS: [&'static str; 8] = [
+        "leader", "follower", "random", "minority", "next", "all", "itself", "peer",
+    ];
 
     /// Describes each word in [`Target::WORDS`], and examples of targets with a place or a role.
     pub const DESCRIPTIONS: [(&'static str, &'static str); 12] = [
-        ("leader", "The running node that leads with the highest term. Without a leader, no node."),
+        (
+            "leader",
+            "The running node that leads with the highest term. Without a leader, no node.",
+        ),
         (
             "follower",
-            "One random member that is running and does not lead. If only some nodes store data, one of these. \
-             Without a leader or without such a member, no node.",
+            "One random member that is running and does not lead. If only some nodes store data, \
+             one of these. Without a leader or without such a member, no node.",
         ),
         ("random", "One random node."),
-        ("minority", "Random nodes: as many as can fail while a majority stays available."),
+        (
+            "minority",
+            "Random nodes: as many as can fail while a majority stays available.",
+        ),
         ("next", "Each node in turn, one at each occurrence."),
         ("all", "Every node."),
-        ("itself", "With the key `when`, the node that reached the moment."),
+        (
+            "itself",
+            "With the key `when`, the node that reached the moment.",
+        ),
         (
             "peer",
-            "With the key `when`, the other node involved, such as the candidate that received the vote. \
-             Some moments involve only one node, and then have no peer.",
+            "With the key `when`, the other node involved, such as the candidate that received \
+             the vote. Some moments involve only one node, and then have no peer.",
         ),
-        ("region:eu-west-1", "All nodes in the region `eu-west-1` of `[topology]`."),
-        ("zone:eu-west-1/a", "All nodes in the zone `eu-west-1/a` of `[topology]`."),
-        ("rack:eu-west-1/a/r1", "All nodes in the rack `eu-west-1/a/r1` of `[topology]`."),
+        (
+            "region:eu-west-1",
+            "All nodes in the region `eu-west-1` of `[topology]`.",
+        ),
+        (
+            "zone:eu-west-1/a",
+            "All nodes in the zone `eu-west-1/a` of `[topology]`.",
+        ),
+        (
+            "rack:eu-west-1/a/r1",
+            "All nodes in the rack `eu-west-1/a/r1` of `[topology]`.",
+        ),
         (
             "role:server/leader",
-            "The leader among the nodes with the role `server`. The target `role:server` selects all nodes with \
-             this role. Only protocols with several roles have such targets.",
+            "The leader among the nodes with the role `server`. The target `role:server` selects \
+             all nodes with this role. Only protocols with several roles have such targets.",
         ),
     ];
 
@@ -83,13 +104,18 @@ impl Target {
     }
 
     pub fn parse_fault_target(word: &str) -> Option<Target> {
-        Target::WORD_TARGETS.into_iter().find(|target| target.fault_target_name() == Some(word))
+        Target::WORD_TARGETS
+            .into_iter()
+            .find(|target| target.fault_target_name() == Some(word))
     }
 
     pub const PLACES: [&'static str; 3] = ["region", "zone", "rack"];
 
     /// Returns `None` for a target with parameters, such as a list of nodes.
     pub fn fault_target_name(&self) -> Option<&'static str> {
-        Target::WORD_TARGETS.iter().position(|target| target == self).map(|place| Target::WORDS[place])
+        Target::WORD_TARGETS
+            .iter()
+            .position(|target| target == self)
+            .map(|place| Target::WORDS[place])
     }
 }

@@ -37,16 +37,24 @@ pub fn parse_duration(text: &str) -> Result<SimDuration, String> {
         }
         let (number, behind) = split_prefix_while(rest, |c| c.is_ascii_digit() || c == '.');
         if !number.starts_with(|c: char| c.is_ascii_digit()) || number.ends_with('.') {
-            return Err(format!("expected a number with a unit, found {}", quote_input(rest)));
+            return Err(format!(
+                "expected a number with a unit, found {}",
+                quote_input(rest)
+            ));
         }
         let (unit, behind) = split_prefix_while(behind.trim_start(), char::is_alphabetic);
         if unit.is_empty() {
             return Err(format!("{} has no unit: {UNIT_LIST}", quote_input(number)));
         }
         let Some((_, unit_ns)) = DURATION_UNITS.iter().find(|(name, _)| *name == unit) else {
-            return Err(format!("there is no unit {}: {UNIT_LIST}", quote_input(unit)));
+            return Err(format!(
+                "there is no unit {}: {UNIT_LIST}",
+                quote_input(unit)
+            ));
         };
-        total_ns = total_ns.checked_add(convert_decimal_to_ns(number, *unit_ns)?).ok_or(TOO_LONG)?;
+        total_ns = total_ns
+            .checked_add(convert_decimal_to_ns(number, *unit_ns)?)
+            .ok_or(TOO_LONG)?;
         rest = behind.trim_start();
     }
     Ok(SimDuration::from_ns(total_ns))
@@ -57,9 +65,18 @@ fn convert_decimal_to_ns(number: &str, unit_ns: u64) -> Result<u64, String> {
     if fraction.contains('.') {
         return Err(format!("{} is not a number", quote_input(number)));
     }
-    let whole_ns = whole.parse::<u64>().ok().and_then(|whole| whole.checked_mul(unit_ns)).ok_or(TOO_LONG)?;
+    let whole_ns = whole
+        .parse::<u64>()
+        .ok()
+        .and_then(|whole| whole.checked_mul(unit_ns))
+        .ok_or(TOO_LONG)?;
     let fraction = fraction.trim_end_matches('0');
-    let too_fine = || format!("{} is shorter than a nanosecond, the shortest duration", quote_input(number));
+    let too_fine = || {
+        format!(
+            "{} is shorter than a nanosecond, the shortest duration",
+            quote_input(number)
+        )
+    };
     // A day has 2^16 · 3^3 · 5^11 ns, so a whole number of ns has at most 16 decimals in any unit.
     if fraction.len() > 16 {
         return Err(too_fine());
@@ -69,7 +86,9 @@ fn convert_decimal_to_ns(number: &str, unit_ns: u64) -> Result<u64, String> {
     if fraction_ns % scale != 0 {
         return Err(too_fine());
     }
-    whole_ns.checked_add((fraction_ns / scale) as u64).ok_or_else(|| TOO_LONG.to_owned())
+    whole_ns
+        .checked_add((fraction_ns / scale) as u64)
+        .ok_or_else(|| TOO_LONG.to_owned())
 }
 
 fn split_prefix_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
@@ -92,7 +111,9 @@ pub fn format_duration_limit(duration: SimDuration) -> String {
 impl fmt::Display for SettingValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            SettingValue::Duration(duration) => write!(f, "\"{}\"", format_exact_duration(*duration)),
+            SettingValue::Duration(duration) => {
+                write!(f, "\"{}\"", format_exact_duration(*duration))
+            }
             SettingValue::Count(count) => write!(f, "{count}"),
             SettingValue::Probability(chance) => write!(f, "{:?}", chance.as_f64()),
             SettingValue::Float(number) => write!(f, "{number:?}"),
@@ -103,18 +124,25 @@ impl fmt::Display for SettingValue {
             SettingValue::Latency(latency) => format_latency(f, latency),
             SettingValue::Nodes(nodes) => write!(f, "{:?}", node_ids_as_integers(nodes)),
             SettingValue::NodeGroups(groups) => {
-                let groups: Vec<_> = groups.iter().map(|group| node_ids_as_integers(group)).collect();
+                let groups: Vec<_> = groups
+                    .iter()
+                    .map(|group| node_ids_as_integers(group))
+                    .collect();
                 write!(f, "{groups:?}")
             }
-            SettingValue::Target(target @ (Target::Nodes(_) | Target::Some(_))) => write!(f, "{target}"),
+            SettingValue::Target(target @ (Target::Nodes(_) | Target::Some(_))) => {
+                write!(f, "{target}")
+            }
             SettingValue::Target(target) => write!(f, "\"{target}\""),
             SettingValue::TargetPair(pair) => {
                 let [one, other] = pair.clone().map(SettingValue::Target);
                 write!(f, "[{one}, {other}]")
             }
             SettingValue::Table(table) => {
-                let pairs: Vec<String> =
-                    table.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+                let pairs: Vec<String> = table
+                    .iter()
+                    .map(|(key, value)| format!("{key} = {value}"))
+                    .collect();
                 write!(f, "{{ {} }}", pairs.join(", "))
             }
             SettingValue::Moment(condition) => format_moment_condition(f, condition),
@@ -127,7 +155,9 @@ impl fmt::Display for Target {
         match self {
             Target::Nodes(nodes) => write!(f, "{:?}", node_ids_as_integers(nodes)),
             Target::Place { sort, name, .. } => write!(f, "{sort}:{name}"),
-            Target::Role { name, target, .. } if **target == Target::All => write!(f, "role:{name}"),
+            Target::Role { name, target, .. } if **target == Target::All => {
+                write!(f, "role:{name}")
+            }
             Target::Role { name, target, .. } => write!(f, "role:{name}/{target}"),
             Target::Some(count) => write!(f, "{{ random = {count} }}"),
             target => f.write_str(target.fault_target_name().unwrap_or_default()),
@@ -136,10 +166,20 @@ impl fmt::Display for Target {
 }
 
 fn format_moment_condition(f: &mut fmt::Formatter<'_>, condition: &MomentCondition) -> fmt::Result {
-    let MomentCondition { moment, nth, after, chance, since } = condition;
+    let MomentCondition {
+        moment,
+        nth,
+        after,
+        chance,
+        since,
+    } = condition;
     write!(f, "{{ moment = {moment:?}")?;
     if *since > SimTime::ZERO {
-        write!(f, ", since = {}", SettingValue::Duration(since.since(SimTime::ZERO)))?;
+        write!(
+            f,
+            ", since = {}",
+            SettingValue::Duration(since.since(SimTime::ZERO))
+        )?;
     }
     nth.map_or(Ok(()), |nth| write!(f, ", nth = {nth}"))?;
     if *after != Latency::ZERO {
@@ -156,15 +196,30 @@ fn format_latency(f: &mut fmt::Formatter<'_>, latency: &Latency) -> fmt::Result 
     let text = |duration: SimDuration| format!("\"{}\"", format_exact_duration(duration));
     match latency {
         Latency::Constant(always) => f.write_str(&text(*always)),
-        Latency::Uniform { min, max } => write!(f, "{{ uniform = [{}, {}] }}", text(*min), text(*max)),
+        Latency::Uniform { min, max } => {
+            write!(f, "{{ uniform = [{}, {}] }}", text(*min), text(*max))
+        }
         Latency::Exponential { min, mean } => {
-            write!(f, "{{ exponential = {{ min = {}, mean = {} }} }}", text(*min), text(*mean))
+            write!(
+                f,
+                "{{ exponential = {{ min = {}, mean = {} }} }}",
+                text(*min),
+                text(*mean)
+            )
         }
         Latency::Lognormal { median, sigma } => {
-            write!(f, "{{ lognormal = {{ median = {}, sigma = {sigma:?} }} }}", text(*median))
+            write!(
+                f,
+                "{{ lognormal = {{ median = {}, sigma = {sigma:?} }} }}",
+                text(*median)
+            )
         }
         Latency::Pareto { min, alpha } => {
-            write!(f, "{{ pareto = {{ min = {}, alpha = {alpha:?} }} }}", text(*min))
+            write!(
+                f,
+                "{{ pareto = {{ min = {}, alpha = {alpha:?} }} }}",
+                text(*min)
+            )
         }
         Latency::Empirical(samples) => write!(f, "{{ empirical = {:?} }}", samples.source),
     }
@@ -178,9 +233,23 @@ fn node_ids_as_integers(nodes: &[NodeId]) -> Vec<u32> {
 pub fn shorten_text(text: impl fmt::Display) -> String {
     const MAX_LENGTH: usize = 60;
     let text = text.to_string();
-    let escape = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
-    let more = if text.chars().nth(MAX_LENGTH).is_some() { "…" } else { "" };
-    text.chars().take(MAX_LENGTH).map(escape).collect::<String>() + more
+    let escape = |c: char| {
+        if c.is_control() {
+            c.escape_debug().to_string()
+        } else {
+            c.to_string()
+        }
+    };
+    let more = if text.chars().nth(MAX_LENGTH).is_some() {
+        "…"
+    } else {
+        ""
+    };
+    text.chars()
+        .take(MAX_LENGTH)
+        .map(escape)
+        .collect::<String>()
+        + more
 }
 
 pub(crate) fn quote_input(text: &str) -> String {
@@ -257,11 +326,17 @@ mod tests {
             (SettingValue::Text("a \"b\"".to_owned()), r#""a \"b\"""#),
             (SettingValue::Texts(vec!["a".to_owned()]), "[\"a\"]"),
             (SettingValue::Float(1.0), "1.0"),
-            (SettingValue::NodeGroups(vec![vec![NodeId(0)], vec![NodeId(1), NodeId(2)]]), "[[0], [1, 2]]"),
+            (
+                SettingValue::NodeGroups(vec![vec![NodeId(0)], vec![NodeId(1), NodeId(2)]]),
+                "[[0], [1, 2]]",
+            ),
             (SettingValue::Target(Target::Minority), "\"minority\""),
             (SettingValue::Target(Target::Nodes(vec![NodeId(3)])), "[3]"),
             (SettingValue::Target(Target::Some(2)), "{ random = 2 }"),
-            (SettingValue::Moment(MomentCondition::new("elected")), "{ moment = \"elected\" }"),
+            (
+                SettingValue::Moment(MomentCondition::new("elected")),
+                "{ moment = \"elected\" }",
+            ),
             (
                 SettingValue::Moment(MomentCondition {
                     nth: Some(2),
@@ -280,11 +355,17 @@ mod tests {
                 "\"zone:a/b\"",
             ),
             (
-                SettingValue::Latency(Latency::Uniform { min: ms(1), max: ms(2) }),
+                SettingValue::Latency(Latency::Uniform {
+                    min: ms(1),
+                    max: ms(2),
+                }),
                 r#"{ uniform = ["1ms", "2ms"] }"#,
             ),
             (
-                SettingValue::Latency(Latency::Lognormal { median: ms(1), sigma: 0.5 }),
+                SettingValue::Latency(Latency::Lognormal {
+                    median: ms(1),
+                    sigma: 0.5,
+                }),
                 r#"{ lognormal = { median = "1ms", sigma = 0.5 } }"#,
             ),
         ] {

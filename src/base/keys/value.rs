@@ -62,17 +62,26 @@ pub struct KeyProblem {
     pub key: &'static str,
     pub against: Option<&'static str>,
     pub message: String,
-    /// True if the setting does not change the run. In base files and presets, unused settings are valid.
+    /// True if the setting does not change the run. In base files and presets, unused settings are
+    /// valid.
     pub has_no_effect: bool,
 }
 
 impl KeyProblem {
     pub fn new(key: &'static str, message: impl Into<String>) -> Self {
-        KeyProblem { key, against: None, message: message.into(), has_no_effect: false }
+        KeyProblem {
+            key,
+            against: None,
+            message: message.into(),
+            has_no_effect: false,
+        }
     }
 
     pub fn conflicting_with(self, key: &'static str) -> Self {
-        KeyProblem { against: Some(key), ..self }
+        KeyProblem {
+            against: Some(key),
+            ..self
+        }
     }
 
     /// Returns an error if the duration of `key` is shorter than the duration of `limit`.
@@ -86,11 +95,15 @@ impl KeyProblem {
     }
 
     pub fn mark_unused_setting(self) -> Self {
-        KeyProblem { has_no_effect: true, ..self }
+        KeyProblem {
+            has_no_effect: true,
+            ..self
+        }
     }
 }
 
-/// A getter returns `None` if the key is unset. A getter panics if the value of the key has the wrong type.
+/// A getter returns `None` if the key is unset. A getter panics if the value of the key has the
+/// wrong type.
 macro_rules! getters {
     ($($name:ident: $variant:ident -> $type:ty;)*) => {$(
         pub fn $name(&self, key: &str) -> Option<$type> {
@@ -116,7 +129,9 @@ impl Settings {
     }
 
     pub fn is_set_by_scenario(&self, key: &str) -> bool {
-        self.values.get(key).is_some_and(|(_, is_default)| !is_default)
+        self.values
+            .get(key)
+            .is_some_and(|(_, is_default)| !is_default)
     }
 
     /// Returns true if the key has a value or a default.

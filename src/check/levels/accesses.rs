@@ -3,8 +3,8 @@
 //! * Each write to a key creates a *version*. The initial value of a key is also a version.
 //! * A *session* contains the operations of one process, up to an operation with an unknown result.
 //!
-//! Each returned value must be written only once, so that the value identifies the version. A successful
-//! compare-and-set counts as a read and a write. Failed operations do not count.
+//! Each returned value must be written only once, so that the value identifies the version. A
+//! successful compare-and-set counts as a read and a write. Failed operations do not count.
 
 use std::ops::Index;
 
@@ -81,15 +81,23 @@ pub(super) fn find_read_value(operation: &HistoryOperation) -> Option<&Value> {
 impl HistoryOperations<'_> {
     pub(super) fn describe_operation(&self, operation: u32) -> String {
         let operation = &self[operation];
-        let key = operation.key.as_ref().map_or(String::new(), |k| format!(" on key {}", k.to_short_text()));
+        let key = operation
+            .key
+            .as_ref()
+            .map_or(String::new(), |k| format!(" on key {}", k.to_short_text()));
         let value = match (find_read_value(operation), find_written_value(operation)) {
             (Some(Value::List(list)), None) => format!("of {} elements", list.len()),
             (Some(value), None) => value.to_short_text(),
             _ => operation.input.to_short_text(),
         };
-        let (process, event) =
-            (self.names.describe_process(operation.process), self.names.locate_event(operation.invoked));
-        format!("{} {value}{key} by {process}, invoked in {event}", shorten_text(&operation.f))
+        let (process, event) = (
+            self.names.describe_process(operation.process),
+            self.names.locate_event(operation.invoked),
+        );
+        format!(
+            "{} {value}{key} by {process}, invoked in {event}",
+            shorten_text(&operation.f)
+        )
     }
 }
 
@@ -102,10 +110,18 @@ impl Index<u32> for HistoryOperations<'_> {
 }
 
 impl<'o> KeyAccesses<'o> {
-    pub(super) fn new(operations: HistoryOperations<'o>, objects: &'o Specification) -> Result<Self, String> {
+    pub(super) fn new(
+        operations: HistoryOperations<'o>,
+        objects: &'o Specification,
+    ) -> Result<Self, String> {
         let model = objects.model;
-        if !matches!(model, ModelName::Register | ModelName::CasRegister | ModelName::Kv) {
-            return Err(format!("this check needs registers, but the model is {model}"));
+        if !matches!(
+            model,
+            ModelName::Register | ModelName::CasRegister | ModelName::Kv
+        ) {
+            return Err(format!(
+                "this check needs registers, but the model is {model}"
+            ));
         }
         if let Some(HistoryOperation { process, .. }) =
             operations.all.iter().find(|o| o.f == Function::Append)
@@ -113,11 +129,24 @@ impl<'o> KeyAccesses<'o> {
             let why = "appends to a value, but this check supports only reads, writes and cas";
             return Err(format!("process {process} {why}"));
         }
-        let (keys, versions, sessions, thin_air_reads) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let (keys, versions, sessions, thin_air_reads) =
+            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         let all = Vec::with_capacity(operations.all.len());
-        let accesses = KeyAccesses { operations, keys, versions, all, sessions, thin_air_reads };
+        let accesses = KeyAccesses {
+            operations,
+            keys,
+            versions,
+            all,
+            sessions,
+            thin_air_reads,
+        };
         let written = Vec::with_capacity(operations.all.len());
-        let mut builder = RegisterAccessesBuilder { accesses, objects, sources: HashTable::new(), written };
+        let mut builder = RegisterAccessesBuilder {
+            accesses,
+            objects,
+            sources: HashTable::new(),
+            written,
+        };
         builder.collect_written_versions();
         builder.collect_reads_and_writes()?;
         Ok(builder.accesses)
@@ -132,11 +161,17 @@ impl<'o> KeyAccesses<'o> {
     }
 
     pub(super) fn find_invocation_of_write(&self, version: u32) -> EventTime {
-        self.operations.all.get(self.find_version(version).operation as usize).map_or(0, find_invocation_time)
+        self.operations
+            .all
+            .get(self.find_version(version).operation as usize)
+            .map_or(0, find_invocation_time)
     }
 
     pub(super) fn written_value(&self, version: u32) -> Option<&'o Value> {
-        self.operations.all.get(self.find_version(version).operation as usize).and_then(find_written_value)
+        self.operations
+            .all
+            .get(self.find_version(version).operation as usize)
+            .and_then(find_written_value)
     }
 }
 
@@ -160,7 +195,8 @@ struct RegisterAccessesBuilder<'o> {
     accesses: KeyAccesses<'o>,
     objects: &'o Specification,
     sources: HashTable<(u32, &'o Value), WriterOfValue>,
-    /// Contains the key of each operation, and the version that the operation wrote, or [`NONE`] for a read.
+    /// Contains the key of each operation, and the version that the operation wrote, or [`NONE`]
+    /// for a read.
     written: Vec<(u32, u32)>,
 }
 
@@ -174,21 +210,28 @@ impl<'o> RegisterAccessesBuilder<'o> {
                 self.accesses.keys.push(operation.key.as_ref());
                 let version = self.add_version(key, NONE);
                 let initial = self.canonicalize_value(&self.objects.initial);
-                self.sources.insert((key, initial), WriterOfValue::Version(version));
+                self.sources
+                    .insert((key, initial), WriterOfValue::Version(version));
             }
             self.written.push((key, NONE));
-            let Some(value) = find_written_value(operation) else { continue };
+            let Some(value) = find_written_value(operation) else {
+                continue;
+            };
             if operation.outcome == Completion::Fail {
-                self.sources.get_or_insert_with((key, value), || WriterOfValue::Failed(index));
+                self.sources
+                    .get_or_insert_with((key, value), || WriterOfValue::Failed(index));
                 continue;
             }
             let version = self.add_version(key, index);
             self.written[index as usize].1 = version;
             let value = self.canonicalize_value(value);
-            let source = self.sources.get_or_insert_with((key, value), || WriterOfValue::Version(version));
+            let source = self
+                .sources
+                .get_or_insert_with((key, value), || WriterOfValue::Version(version));
             match *source {
                 WriterOfValue::Version(other) if other != version => {
-                    *source = WriterOfValue::Several(self.accesses.find_version(other).operation, index);
+                    *source =
+                        WriterOfValue::Several(self.accesses.find_version(other).operation, index);
                 }
                 WriterOfValue::Failed(_) => *source = WriterOfValue::Version(version),
                 _ => {}
@@ -202,7 +245,9 @@ impl<'o> RegisterAccessesBuilder<'o> {
         let sources = sources.collect::<Result<Vec<_>, _>>()?;
         let mut is_read = vec![false; self.accesses.versions.len()];
         for source in sources.iter().flatten() {
-            let WriterOfValue::Version(version) = source else { continue };
+            let WriterOfValue::Version(version) = source else {
+                continue;
+            };
             is_read[*version as usize] = true;
         }
         let mut open_sessions = HashTable::new();
@@ -212,11 +257,18 @@ impl<'o> RegisterAccessesBuilder<'o> {
             if operation.outcome == Completion::Ok || is_read.get(version as usize) == Some(&true) {
                 let next = self.accesses.sessions.len() as u32;
                 let session = *open_sessions.get_or_insert_with(operation.process, || next);
-                self.accesses.sessions.extend((session == next).then(Vec::new));
+                self.accesses
+                    .sessions
+                    .extend((session == next).then(Vec::new));
                 match sources[index as usize] {
-                    Some(WriterOfValue::Version(version)) => self.add_access(index, session, version, true),
+                    Some(WriterOfValue::Version(version)) => {
+                        self.add_access(index, session, version, true)
+                    }
                     Some(WriterOfValue::Failed(failed_write)) => {
-                        self.accesses.thin_air_reads.push(ThinAirRead { operation: index, failed_write });
+                        self.accesses.thin_air_reads.push(ThinAirRead {
+                            operation: index,
+                            failed_write,
+                        });
                     }
                     Some(WriterOfValue::Several(..)) | None => {}
                 }
@@ -233,34 +285,60 @@ impl<'o> RegisterAccessesBuilder<'o> {
 
     fn find_writer_of_read_value(&self, index: usize) -> Result<Option<WriterOfValue>, String> {
         let operation = &self.accesses.operations.all[index];
-        let is_known = |value: &&Value| !value.is_nil() || self.objects.nil_reads != NilReads::Unknown;
-        let Some(value) = find_read_value(operation).filter(is_known) else { return Ok(None) };
-        let source = self.sources.get(&(self.written[index].0, self.canonicalize_value(value)));
+        let is_known =
+            |value: &&Value| !value.is_nil() || self.objects.nil_reads != NilReads::Unknown;
+        let Some(value) = find_read_value(operation).filter(is_known) else {
+            return Ok(None);
+        };
+        let source = self
+            .sources
+            .get(&(self.written[index].0, self.canonicalize_value(value)));
         let Some(&WriterOfValue::Several(first, second)) = source else {
             return Ok(Some(source.copied().unwrap_or(WriterOfValue::Failed(NONE))));
         };
         let [first, second] = [first, second].map(|write| {
             let write = self.accesses.operations.all.get(write as usize);
-            write.map_or("the beginning".to_owned(), |write| format!("process {}", write.process))
+            write.map_or("the beginning".to_owned(), |write| {
+                format!("process {}", write.process)
+            })
         });
-        let key = operation.key.as_ref().map_or(String::new(), |key| format!(" of key {key}"));
+        let key = operation
+            .key
+            .as_ref()
+            .map_or(String::new(), |key| format!(" of key {key}"));
         Err(format!(
-            "the value {value}{key} is read, and both {first} and {second} wrote it: the weaker levels need \
-             values that are written once"
+            "the value {value}{key} is read, and both {first} and {second} wrote it: the weaker \
+             levels need values that are written once"
         ))
     }
 
     fn add_version(&mut self, key: u32, operation: u32) -> u32 {
-        self.accesses.versions.push(Version { key, operation, write: NONE });
+        self.accesses.versions.push(Version {
+            key,
+            operation,
+            write: NONE,
+        });
         self.accesses.versions.len() as u32 - 1
     }
 
     fn add_access(&mut self, operation: u32, session: u32, version: u32, is_read: bool) {
-        let KeyAccesses { versions, all, sessions, .. } = &mut self.accesses;
+        let KeyAccesses {
+            versions,
+            all,
+            sessions,
+            ..
+        } = &mut self.accesses;
         let Version { key, write, .. } = &mut versions[version as usize];
         let (access, session_accesses) = (all.len() as u32, &mut sessions[session as usize]);
         let position = session_accesses.len() as u32;
-        all.push(KeyAccess { operation, session, position, key: *key, version, is_read });
+        all.push(KeyAccess {
+            operation,
+            session,
+            position,
+            key: *key,
+            version,
+            is_read,
+        });
         session_accesses.push(access);
         *write = if is_read { *write } else { access };
     }
@@ -268,7 +346,11 @@ impl<'o> RegisterAccessesBuilder<'o> {
     /// In the model `kv`, nil and the empty string are the same value.
     fn canonicalize_value(&self, value: &'o Value) -> &'o Value {
         let is_empty = matches!(value, Value::Text(text) if text.is_empty());
-        if is_empty && self.objects.model == ModelName::Kv { &Value::Nil } else { value }
+        if is_empty && self.objects.model == ModelName::Kv {
+            &Value::Nil
+        } else {
+            value
+        }
     }
 }
 
@@ -282,11 +364,13 @@ pub(super) fn find_invocation_time(operation: &HistoryOperation) -> EventTime {
 }
 
 pub(super) fn find_completion_time(operation: &HistoryOperation) -> EventTime {
-    operation.returned.map_or(NEVER, |index| index as EventTime + 1)
+    operation
+        .returned
+        .map_or(NEVER, |index| index as EventTime + 1)
 }
 
-/// A version is *confirmed* as soon as its write succeeds or a client reads the version. A write that starts
-/// after the confirmation of a version creates a newer version.
+/// A version is *confirmed* as soon as its write succeeds or a client reads the version. A write
+/// that starts after the confirmation of a version creates a newer version.
 pub(super) struct Timelines {
     /// Contains one timeline per key, in the order of [`KeyAccesses::keys`].
     pub(super) each: Vec<Timeline>,
@@ -296,7 +380,8 @@ pub(super) struct Timelines {
 
 #[derive(Default)]
 pub(super) struct Timeline {
-    /// The initial version comes first. Written versions are sorted by the invocation times of the writes.
+    /// The initial version comes first. Written versions are sorted by the invocation times of the
+    /// writes.
     pub(super) versions: Vec<TimedVersion>,
     /// The reads of the key without [`Timelines::future_reads`], sorted by invocation time.
     pub(super) reads: Vec<TimedRead>,
@@ -329,19 +414,40 @@ impl Timelines {
             if !version.is_initial_version() && version.write == NONE {
                 continue;
             }
-            let (operation, invoked) = (version.operation, accesses.find_invocation_of_write(number));
-            let write =
-                accesses.operations.all.get(operation as usize).filter(|w| w.outcome == Completion::Ok);
+            let (operation, invoked) =
+                (version.operation, accesses.find_invocation_of_write(number));
+            let write = accesses
+                .operations
+                .all
+                .get(operation as usize)
+                .filter(|w| w.outcome == Completion::Ok);
             let acknowledged = write.map_or(NEVER, find_completion_time);
-            let confirmed = if version.is_initial_version() { 0 } else { acknowledged };
+            let confirmed = if version.is_initial_version() {
+                0
+            } else {
+                acknowledged
+            };
             let (first_read, last_read) = (NEVER, 0);
-            let timed = TimedVersion { operation, invoked, acknowledged, confirmed, first_read, last_read };
+            let timed = TimedVersion {
+                operation,
+                invoked,
+                acknowledged,
+                confirmed,
+                first_read,
+                last_read,
+            };
             let versions = &mut each[version.key as usize].versions;
             places[number as usize] = versions.len() as u32;
             versions.push(timed);
         }
         let mut future_reads = Vec::new();
-        for &KeyAccess { operation, key, version, .. } in accesses.all.iter().filter(|one| one.is_read) {
+        for &KeyAccess {
+            operation,
+            key,
+            version,
+            ..
+        } in accesses.all.iter().filter(|one| one.is_read)
+        {
             let read = &accesses.operations[operation];
             let (invoked, returned) = (find_invocation_time(read), find_completion_time(read));
             let (register, version) = (&mut each[key as usize], places[version as usize]);
@@ -353,7 +459,12 @@ impl Timelines {
             timed_version.confirmed = timed_version.confirmed.min(returned);
             timed_version.first_read = timed_version.first_read.min(invoked);
             timed_version.last_read = timed_version.last_read.max(invoked);
-            register.reads.push(TimedRead { operation, version, invoked, returned });
+            register.reads.push(TimedRead {
+                operation,
+                version,
+                invoked,
+                returned,
+            });
         }
         Timelines { each, future_reads }
     }
@@ -367,17 +478,27 @@ mod tests {
     fn format_accesses(text: &str) -> String {
         parse_and_check_accesses(text, |accesses| {
             let access = |access: &KeyAccess| {
-                let (kind, value) =
-                    (if access.is_read { 'r' } else { 'w' }, accesses.written_value(access.version));
+                let (kind, value) = (
+                    if access.is_read { 'r' } else { 'w' },
+                    accesses.written_value(access.version),
+                );
                 let value = value.map_or("nil".to_owned(), ToString::to_string);
-                format!("{}{kind}{}{value}", access.session, accesses.keys[access.key as usize].unwrap())
+                format!(
+                    "{}{kind}{}{value}",
+                    access.session,
+                    accesses.keys[access.key as usize].unwrap()
+                )
             };
             let mut all: Vec<String> = accesses.all.iter().map(access).collect();
             all.extend(accesses.thin_air_reads.iter().map(|read| {
                 format!(
                     "thin air {}{}",
                     read.operation,
-                    if read.failed_write == NONE { "" } else { " failed" }
+                    if read.failed_write == NONE {
+                        ""
+                    } else {
+                        " failed"
+                    }
                 )
             }));
             all.join(" ").replace('"', "")
@@ -387,7 +508,11 @@ mod tests {
     #[test]
     fn writes_that_did_not_happen_are_omitted() {
         assert_eq!(format_accesses("0: wx1 rx1 | 1: rxnil"), "0wx1 0rx1 1rxnil");
-        assert_eq!(format_accesses("0: wx1! wx2? | 1: rxnil"), "0rxnil", "failed, or unknown and never read");
+        assert_eq!(
+            format_accesses("0: wx1! wx2? | 1: rxnil"),
+            "0rxnil",
+            "failed, or unknown and never read"
+        );
         assert_eq!(
             format_accesses("0: wx2? rx2 | 1: rxnil"),
             "0wx2 1rx2 2rxnil",
@@ -398,27 +523,48 @@ mod tests {
 
     #[test]
     fn reads_of_unwritten_values_are_thin_air_reads() {
-        assert_eq!(format_accesses("0: wx1! | 1: rx1 rx7"), "thin air 1 failed thin air 2");
+        assert_eq!(
+            format_accesses("0: wx1! | 1: rx1 rx7"),
+            "thin air 1 failed thin air 2"
+        );
     }
 
     #[test]
     fn reads_of_values_written_twice_are_rejected() {
         assert_eq!(format_accesses("0: wx1 wx1 rxnil"), "0wx1 0wx1 0rxnil");
-        assert_eq!(format_accesses("0: wx1! | 1: wx1 | 2: rx1"), "0wx1 1rx1", "one of the two writes failed");
-        let operations = parse_history("0: wx1 | 1: wx1 | 2: rx1").operations().unwrap();
+        assert_eq!(
+            format_accesses("0: wx1! | 1: wx1 | 2: rx1"),
+            "0wx1 1rx1",
+            "one of the two writes failed"
+        );
+        let operations = parse_history("0: wx1 | 1: wx1 | 2: rx1")
+            .operations()
+            .unwrap();
         let specification = Specification::new(ModelName::CasRegister, Value::Nil);
-        let operations = HistoryOperations { all: &operations, names: SourceMap::EMPTY };
+        let operations = HistoryOperations {
+            all: &operations,
+            names: SourceMap::EMPTY,
+        };
         let error = KeyAccesses::new(operations, &specification).unwrap_err();
-        assert!(error.starts_with("the value 1 of key \"x\" is read, and both process 0 and"), "{error}");
+        assert!(
+            error.starts_with("the value 1 of key \"x\" is read, and both process 0 and"),
+            "{error}"
+        );
     }
 
     #[test]
     fn access_extraction_requires_a_register_model() {
         let operations = parse_history("0: wx1").operations().unwrap();
         let specification = Specification::new(ModelName::Counter, Value::Nil);
-        let operations = HistoryOperations { all: &operations, names: SourceMap::EMPTY };
+        let operations = HistoryOperations {
+            all: &operations,
+            names: SourceMap::EMPTY,
+        };
         let error = KeyAccesses::new(operations, &specification).unwrap_err();
-        assert_eq!(error, "this check needs registers, but the model is counter");
+        assert_eq!(
+            error,
+            "this check needs registers, but the model is counter"
+        );
     }
 
     /// The text `1:2-3` means that value 1 is written at time 2 and confirmed at time 3.
@@ -427,21 +573,37 @@ mod tests {
             let registers = Timelines::new(accesses);
             let register = &registers.each[0];
             let version = |version: &TimedVersion| {
-                let value =
-                    accesses.operations.all.get(version.operation as usize).and_then(find_written_value);
+                let value = accesses
+                    .operations
+                    .all
+                    .get(version.operation as usize)
+                    .and_then(find_written_value);
                 let value = value.map_or("initial".to_owned(), ToString::to_string);
                 format!("{value}:{}-{}", version.invoked, version.confirmed)
             };
             let mut all: Vec<String> = register.versions.iter().map(version).collect();
-            all.extend(register.reads.iter().map(|read| format!("r{}", read.version)));
-            all.extend(registers.future_reads.iter().map(|read| format!("future {read}")));
+            all.extend(
+                register
+                    .reads
+                    .iter()
+                    .map(|read| format!("r{}", read.version)),
+            );
+            all.extend(
+                registers
+                    .future_reads
+                    .iter()
+                    .map(|read| format!("future {read}")),
+            );
             all.join(" ")
         })
     }
 
     #[test]
     fn ack_or_first_read_confirms_a_write() {
-        assert_eq!(format_register_timeline("0: wx1 rx1"), "initial:0-0 1:1-2 r1");
+        assert_eq!(
+            format_register_timeline("0: wx1 rx1"),
+            "initial:0-0 1:1-2 r1"
+        );
         assert_eq!(
             format_register_timeline("0: wx1@1-9 | 1: rx1@2-3"),
             "initial:0-0 1:1-3 r1",
@@ -452,7 +614,11 @@ mod tests {
             "initial:0-0 1:1-4 r1 r1",
             "the first read"
         );
-        assert_eq!(format_register_timeline("0: wx1?@1-2 wx2!@3-4"), "initial:0-0", "never read, or failed");
+        assert_eq!(
+            format_register_timeline("0: wx1?@1-2 wx2!@3-4"),
+            "initial:0-0",
+            "never read, or failed"
+        );
         assert_eq!(
             format_register_timeline("0: cx1,2@2-5 | 1: wx1@1-9"),
             "initial:0-0 1:1-3 2:2-3 r1",
@@ -462,7 +628,10 @@ mod tests {
 
     #[test]
     fn timeline_omits_reads_of_values_written_later() {
-        assert_eq!(format_register_timeline("0: rx1@1-2 | 1: wx1@3-4"), "initial:0-0 1:3-4 future 0");
+        assert_eq!(
+            format_register_timeline("0: rx1@1-2 | 1: wx1@3-4"),
+            "initial:0-0 1:3-4 future 0"
+        );
         assert_eq!(
             format_register_timeline("0: rx1@1-2 | 1: wx1?@3-4"),
             format!("initial:0-0 1:3-{NEVER} future 0")

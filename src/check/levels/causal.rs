@@ -1,17 +1,18 @@
 //! Checks causal memory (Ahamad, Neiger, Burns, Kohli and Hutto, *Causal Memory*, 1995).
 //!
-//! For each session, the reads of the session and the writes of all sessions must have a legal order. The
-//! order must respect causality:
+//! For each session, the reads of the session and the writes of all sessions must have a legal
+//! order. The order must respect causality:
 //! * An access depends on all earlier accesses of its session.
 //! * A read depends on the write of the value that the read returns.
 //!
-//! The check handles one session at a time. The check decides condition CM of Bouajjani, Enea, Guerraoui and
-//! Hamza, *On Verifying Causal Consistency* (2017), §5:
+//! The check handles one session at a time. The check decides condition CM of Bouajjani, Enea,
+//! Guerraoui and Hamza, *On Verifying Causal Consistency* (2017), §5:
 //! 1. For each read of the session, the check finds all accesses on which the read depends.
-//! 2. Suppose that a read returns the value of write `a`, but depends on write `b` to the same key. Write `b`
-//!    must then take effect before write `a`, so each read that depends on `a` also depends on `b`.
-//! 3. If a read depends on several writes to its key, the read must return the value of the last write. The
-//!    session violates causal memory if the constraints form a cycle.
+//! 2. Suppose that a read returns the value of write `a`, but depends on write `b` to the same key.
+//!    Write `b` must then take effect before write `a`, so each read that depends on `a` also
+//!    depends on `b`.
+//! 3. If a read depends on several writes to its key, the read must return the value of the last
+//!    write. The session violates causal memory if the constraints form a cycle.
 //!
 //! **Cost:** usually O(n log n) for each session, with `n` accesses in the history.
 
@@ -20,7 +21,9 @@ use std::mem;
 
 use super::accesses::{KeyAccess, KeyAccesses, NONE};
 use super::explanation::EXAMPLES;
-use super::graph::{CausalOrder, Edge, EdgeReason, OrderingEdges, find_shortest_path, list_causal_edges};
+use super::graph::{
+    CausalOrder, Edge, EdgeReason, OrderingEdges, find_shortest_path, list_causal_edges,
+};
 use super::sessions::OrderConstraints;
 use super::{Level, LevelResult};
 use crate::base::HashTable;
@@ -35,7 +38,9 @@ pub(super) fn check_causal_memory(
     let mut batches = ReadDependencies::new(accesses, order);
     let (mut edges, mut stale_initial_reads) = (Vec::new(), Vec::new());
     let mut explained: Vec<(u32, LastWriteConstraints)> = Vec::new();
-    for session in (0..accesses.sessions.len() as u32).filter(|&session| !is_consistent[session as usize]) {
+    for session in
+        (0..accesses.sessions.len() as u32).filter(|&session| !is_consistent[session as usize])
+    {
         if !may_continue() {
             return LevelResult::new_unknown(Level::Causal, "the time limit expired");
         }
@@ -50,15 +55,30 @@ pub(super) fn check_causal_memory(
         }
         edges.extend(contradictions);
     }
-    let contradictions = OrderConstraints { edges, stale_initial_reads };
-    accesses.explain_violations(Level::Causal, &contradictions, &order.cyclic_reads, &|edge| {
-        let own = explained.iter().find(|(session, _)| *session == accesses[edge.proof].session);
-        own.map_or(Vec::new(), |(_, last_writes)| last_writes.find_cycle(accesses, &shared, *edge))
-    })
+    let contradictions = OrderConstraints {
+        edges,
+        stale_initial_reads,
+    };
+    accesses.explain_violations(
+        Level::Causal,
+        &contradictions,
+        &order.cyclic_reads,
+        &|edge| {
+            let own = explained
+                .iter()
+                .find(|(session, _)| *session == accesses[edge.proof].session);
+            own.map_or(Vec::new(), |(_, last_writes)| {
+                last_writes.find_cycle(accesses, &shared, *edge)
+            })
+        },
+    )
 }
 
 /// Lists the edges of the causal order, except for edges that close a causal cycle.
-fn list_edges_of_all_sessions<'o>(accesses: &KeyAccesses<'_>, order: &'o CausalOrder) -> OrderingEdges<'o> {
+fn list_edges_of_all_sessions<'o>(
+    accesses: &KeyAccesses<'_>,
+    order: &'o CausalOrder,
+) -> OrderingEdges<'o> {
     let rank = |access: u32| order.rank[access as usize];
     let mut edges = list_causal_edges(accesses);
     edges.retain(|edge| rank(edge.from) < rank(edge.to));
@@ -68,7 +88,8 @@ fn list_edges_of_all_sessions<'o>(accesses: &KeyAccesses<'_>, order: &'o CausalO
 struct ReadDependencies<'a> {
     accesses: &'a KeyAccesses<'a>,
     order: &'a CausalOrder,
-    /// `batch[a]` is the index of the first read that depends on access `a`, or [`NONE`] if no read does.
+    /// `batch[a]` is the index of the first read that depends on access `a`, or [`NONE`] if no read
+    /// does.
     batch: Vec<u32>,
     placed_accesses: Vec<u32>,
     /// Lists the writes to each key, sorted by the first read that depends on the write.
@@ -77,8 +98,17 @@ struct ReadDependencies<'a> {
 
 impl<'a> ReadDependencies<'a> {
     fn new(accesses: &'a KeyAccesses<'a>, order: &'a CausalOrder) -> Self {
-        let (batch, writes) = (vec![NONE; accesses.all.len()], vec![Vec::new(); accesses.keys.len()]);
-        ReadDependencies { accesses, order, batch, placed_accesses: Vec::new(), writes }
+        let (batch, writes) = (
+            vec![NONE; accesses.all.len()],
+            vec![Vec::new(); accesses.keys.len()],
+        );
+        ReadDependencies {
+            accesses,
+            order,
+            batch,
+            placed_accesses: Vec::new(),
+            writes,
+        }
     }
 
     /// Returns the reads of the session.
@@ -87,8 +117,10 @@ impl<'a> ReadDependencies<'a> {
         let reads = accesses.sessions[session as usize].iter().copied();
         let reads: Vec<u32> = reads.filter(|&access| accesses[access].is_read).collect();
         for (batch, &read) in (0..).zip(&reads) {
-            let mut placed = self.add_read_dependencies(self.list_direct_causes(read).collect(), batch);
-            let place = |access: &KeyAccess| (access.session != session, access.session, access.position);
+            let mut placed =
+                self.add_read_dependencies(self.list_direct_causes(read).collect(), batch);
+            let place =
+                |access: &KeyAccess| (access.session != session, access.session, access.position);
             placed.sort_unstable_by_key(|&(number, _)| place(&accesses[number]));
             for (number, _) in placed {
                 self.placed_accesses.push(number);
@@ -100,14 +132,17 @@ impl<'a> ReadDependencies<'a> {
         reads
     }
 
-    /// Returns the previous access of the session and, for a read, the write of the returned value. If a read
-    /// is on a causal cycle, the result may omit the write of the returned value.
+    /// Returns the previous access of the session and, for a read, the write of the returned value.
+    /// If a read is on a causal cycle, the result may omit the write of the returned value.
     fn list_direct_causes(&self, number: u32) -> impl Iterator<Item = u32> + use<> {
         let (access, write) = (self.accesses[number], self.accesses.find_write(number));
         let earlier = &self.accesses.sessions[access.session as usize][..access.position as usize];
         let rank = |access: u32| self.order.rank[access as usize];
-        let is_cause = write != NONE && (rank(write) < rank(number) || self.batch[write as usize] != NONE);
-        [earlier.last().copied(), is_cause.then_some(write)].into_iter().flatten()
+        let is_cause =
+            write != NONE && (rank(write) < rank(number) || self.batch[write as usize] != NONE);
+        [earlier.last().copied(), is_cause.then_some(write)]
+            .into_iter()
+            .flatten()
     }
 
     /// Records that a read depends on `accesses` and on all their causal predecessors.
@@ -126,11 +161,15 @@ impl<'a> ReadDependencies<'a> {
 
     /// The loop handles the last read first, because a read can add dependencies to earlier reads.
     fn derive_write_order(&mut self, reads: &[u32]) {
-        if !(0..).zip(reads).any(|(batch, &read)| self.is_returned_value_overwritten(batch, read)) {
+        if !(0..)
+            .zip(reads)
+            .any(|(batch, &read)| self.is_returned_value_overwritten(batch, read))
+        {
             return;
         }
         let place = |&write: &u32| (self.accesses[write].key, self.batch[write as usize], write);
-        let mut places: BTreeSet<(u32, u32, u32)> = self.writes.iter().flatten().map(place).collect();
+        let mut places: BTreeSet<(u32, u32, u32)> =
+            self.writes.iter().flatten().map(place).collect();
         let (mut moved_keys, mut has_moved) = (BTreeSet::new(), true);
         while mem::take(&mut has_moved) {
             for (batch, &read) in (0..reads.len() as u32).zip(reads).rev() {
@@ -140,7 +179,8 @@ impl<'a> ReadDependencies<'a> {
                     let between = places.range((key, earliest + 1, 0)..=(key, batch, NONE));
                     for (.., write) in between.copied().collect::<Vec<_>>() {
                         has_moved = true;
-                        for (access, previous) in self.add_read_dependencies(vec![write], earliest) {
+                        for (access, previous) in self.add_read_dependencies(vec![write], earliest)
+                        {
                             let key = self.accesses[access].key;
                             if places.remove(&(key, previous, access)) {
                                 places.insert((key, earliest, access));
@@ -157,11 +197,14 @@ impl<'a> ReadDependencies<'a> {
     }
 
     fn is_returned_value_overwritten(&self, batch: u32, read: u32) -> bool {
-        self.find_first_read_depending_on_write(read).is_some_and(|(key, earliest)| {
-            let writes = &self.writes[key as usize];
-            let after = writes.partition_point(|&write| self.batch[write as usize] <= earliest);
-            writes.get(after).is_some_and(|&write| self.batch[write as usize] <= batch)
-        })
+        self.find_first_read_depending_on_write(read)
+            .is_some_and(|(key, earliest)| {
+                let writes = &self.writes[key as usize];
+                let after = writes.partition_point(|&write| self.batch[write as usize] <= earliest);
+                writes
+                    .get(after)
+                    .is_some_and(|&write| self.batch[write as usize] <= batch)
+            })
     }
 
     fn find_first_read_depending_on_write(&self, read: u32) -> Option<(u32, u32)> {
@@ -173,18 +216,27 @@ impl<'a> ReadDependencies<'a> {
     fn find_stale_reads_of_initial_values(&self, reads: &[u32]) -> impl Iterator<Item = Edge> {
         (0..).zip(reads).filter_map(|(batch, &read)| {
             let from = *self.writes[self.accesses[read].key as usize].first()?;
-            let is_stale = self.accesses.find_write(read) == NONE && self.batch[from as usize] <= batch;
+            let is_stale =
+                self.accesses.find_write(read) == NONE && self.batch[from as usize] <= batch;
             let reason = EdgeReason::CausalPast(self.accesses[from].session);
-            is_stale.then_some(Edge { from, to: read, proof: read, reason })
+            is_stale.then_some(Edge {
+                from,
+                to: read,
+                proof: read,
+                reason,
+            })
         })
     }
 
-    /// If a read depends on several writes to its key, the read must return the value of the last write.
+    /// If a read depends on several writes to its key, the read must return the value of the last
+    /// write.
     fn find_last_writes(&self, reads: &[u32]) -> LastWriteConstraints {
         let mut last_writes = LastWriteConstraints::default();
         let (mut known, mut group_numbers) = (HashTable::new(), HashTable::new());
         for &read in reads {
-            let Some((key, batch)) = self.find_first_read_depending_on_write(read) else { continue };
+            let Some((key, batch)) = self.find_first_read_depending_on_write(read) else {
+                continue;
+            };
             let write = self.accesses.find_write(read);
             if known.insert(write, ()).is_some() {
                 continue;
@@ -200,7 +252,9 @@ impl<'a> ReadDependencies<'a> {
                 last_writes.groups.len() as u32 - 1
             });
             if group != NONE {
-                last_writes.all.push(LastWriteConstraint { group, write, read });
+                last_writes
+                    .all
+                    .push(LastWriteConstraint { group, write, read });
             }
         }
         last_writes
@@ -214,8 +268,8 @@ impl<'a> ReadDependencies<'a> {
     }
 }
 
-/// Writes belong to one *group* if they have the same key and the same first dependent read. The struct does
-/// not store edges, because a group of `n` writes can have `n²` edges.
+/// Writes belong to one *group* if they have the same key and the same first dependent read. The
+/// struct does not store edges, because a group of `n` writes can have `n²` edges.
 #[derive(Default)]
 struct LastWriteConstraints {
     groups: Vec<Vec<u32>>,
@@ -233,47 +287,88 @@ struct LastWriteConstraint {
 impl LastWriteConstraint {
     fn create_edge_to_last_write(self, accesses: &KeyAccesses<'_>, other: u32) -> Edge {
         let reason = EdgeReason::CausalPast(accesses[other].session);
-        Edge { from: other, to: self.write, proof: self.read, reason }
+        Edge {
+            from: other,
+            to: self.write,
+            proof: self.read,
+            reason,
+        }
     }
 }
 
 impl LastWriteConstraints {
-    /// Finds the first `EXAMPLES` edges that close a cycle, and at least one edge for each violation.
-    fn find_cycle_closing_edges(&self, accesses: &KeyAccesses<'_>, shared: &OrderingEdges<'_>) -> Vec<Edge> {
-        // For a group of `n` writes, `2n` edges to and from one write are enough to find all cycles.
+    /// Finds the first `EXAMPLES` edges that close a cycle, and at least one edge for each
+    /// violation.
+    fn find_cycle_closing_edges(
+        &self,
+        accesses: &KeyAccesses<'_>,
+        shared: &OrderingEdges<'_>,
+    ) -> Vec<Edge> {
+        // For a group of `n` writes, `2n` edges to and from one write are enough to find all
+        // cycles.
         let mut first = vec![NONE; self.groups.len()];
-        self.all.iter().rev().for_each(|last| first[last.group as usize] = last.write);
+        self.all
+            .iter()
+            .rev()
+            .for_each(|last| first[last.group as usize] = last.write);
         let to_first = self.groups.iter().zip(&first);
-        let to_first = to_first.flat_map(|(writes, &first)| writes.iter().map(move |&write| (write, first)));
-        let from_first = self.all.iter().map(|last| (first[last.group as usize], last.write));
+        let to_first =
+            to_first.flat_map(|(writes, &first)| writes.iter().map(move |&write| (write, first)));
+        let from_first = self
+            .all
+            .iter()
+            .map(|last| (first[last.group as usize], last.write));
         let edges = to_first.chain(from_first).filter(|(from, to)| from != to);
-        let Some(component) = shared.find_cycle_components(edges) else { return Vec::new() };
+        let Some(component) = shared.find_cycle_components(edges) else {
+            return Vec::new();
+        };
 
         let rank = |access: u32| shared.rank[access as usize];
         // For each group, `latest` contains the last write in each strongly connected component.
         let mut latest: HashTable<(u32, u32), u32> = HashTable::new();
         for (group, writes) in (0..).zip(&self.groups) {
-            for (&write, component) in writes.iter().filter_map(|write| Some((write, component(*write)?))) {
+            for (&write, component) in writes
+                .iter()
+                .filter_map(|write| Some((write, component(*write)?)))
+            {
                 let latest = latest.get_or_insert_with((group, component), || write);
-                *latest = if rank(*latest) < rank(write) { write } else { *latest };
+                *latest = if rank(*latest) < rank(write) {
+                    write
+                } else {
+                    *latest
+                };
             }
         }
         let mut edges = Vec::new();
         for last in &self.all {
-            let Some(own) = component(last.write) else { continue };
-            let contradicts = |w: &&u32| rank(**w) > rank(last.write) && component(**w) == Some(own);
-            let Some(latest) = latest.get(&(last.group, own)).filter(contradicts) else { continue };
+            let Some(own) = component(last.write) else {
+                continue;
+            };
+            let contradicts =
+                |w: &&u32| rank(**w) > rank(last.write) && component(**w) == Some(own);
+            let Some(latest) = latest.get(&(last.group, own)).filter(contradicts) else {
+                continue;
+            };
             if edges.len() >= EXAMPLES {
                 edges.push(last.create_edge_to_last_write(accesses, *latest));
                 continue;
             }
             let others = self.groups[last.group as usize].iter().filter(contradicts);
-            edges.extend(others.take(EXAMPLES).map(|&other| last.create_edge_to_last_write(accesses, other)));
+            edges.extend(
+                others
+                    .take(EXAMPLES)
+                    .map(|&other| last.create_edge_to_last_write(accesses, other)),
+            );
         }
         edges
     }
 
-    fn find_cycle(&self, accesses: &KeyAccesses<'_>, shared: &OrderingEdges<'_>, edge: Edge) -> Vec<Edge> {
+    fn find_cycle(
+        &self,
+        accesses: &KeyAccesses<'_>,
+        shared: &OrderingEdges<'_>,
+        edge: Edge,
+    ) -> Vec<Edge> {
         let mut group_of = HashTable::new();
         for (group, writes) in self.groups.iter().enumerate() {
             for &write in writes {
@@ -281,11 +376,18 @@ impl LastWriteConstraints {
             }
         }
         let mut last_writes = vec![Vec::new(); self.groups.len()];
-        self.all.iter().for_each(|last| last_writes[last.group as usize].push(*last));
+        self.all
+            .iter()
+            .for_each(|last| last_writes[last.group as usize].push(*last));
         find_shortest_path(edge.to, edge.from, |node| {
             // The search follows the edges of each group only once.
-            let own = group_of.get(&node).map(|&group| mem::take(&mut last_writes[group]));
-            let own = own.into_iter().flatten().filter(move |last| last.write != node);
+            let own = group_of
+                .get(&node)
+                .map(|&group| mem::take(&mut last_writes[group]));
+            let own = own
+                .into_iter()
+                .flatten()
+                .filter(move |last| last.write != node);
             let own = own.map(move |last| last.create_edge_to_last_write(accesses, node));
             let rank = shared.rank[node as usize];
             let shared = shared.list_outgoing_edges(rank, rank).iter().copied();
@@ -313,9 +415,17 @@ mod tests {
                 written[key] += 1;
                 accesses.push(format!("{session}: w{}{}", ["x", "y"][key], written[key]));
             } else {
-                let back = if below(old) == 0 { below(written[key] + 1) } else { below(2).min(written[key]) };
+                let back = if below(old) == 0 {
+                    below(written[key] + 1)
+                } else {
+                    below(2).min(written[key])
+                };
                 let version = written[key] - back;
-                let value = if version == 0 { "nil".to_owned() } else { version.to_string() };
+                let value = if version == 0 {
+                    "nil".to_owned()
+                } else {
+                    version.to_string()
+                };
                 accesses.push(format!("{session}: r{}{value}", ["x", "y"][key]));
             }
         }
@@ -327,10 +437,13 @@ mod tests {
         while before != batches.batch {
             before.clone_from(&batches.batch);
             for (batch, &read) in (0..).zip(reads) {
-                let Some((key, _)) = batches.find_first_read_depending_on_write(read) else { continue };
+                let Some((key, _)) = batches.find_first_read_depending_on_write(read) else {
+                    continue;
+                };
                 for other in batches.writes[key as usize].clone() {
                     if batches.batch[other as usize] <= batch {
-                        let (_, earliest) = batches.find_first_read_depending_on_write(read).unwrap();
+                        let (_, earliest) =
+                            batches.find_first_read_depending_on_write(read).unwrap();
                         batches.add_read_dependencies(vec![other], earliest);
                     }
                 }
@@ -343,8 +456,12 @@ mod tests {
         accesses: &KeyAccesses<'_>,
     ) -> Vec<Edge> {
         let edges = |last: &LastWriteConstraint| {
-            let others = last_writes.groups[last.group as usize].iter().filter(|&&other| other != last.write);
-            others.map(|&other| last.create_edge_to_last_write(accesses, other)).collect::<Vec<_>>()
+            let others = last_writes.groups[last.group as usize]
+                .iter()
+                .filter(|&&other| other != last.write);
+            others
+                .map(|&other| last.create_edge_to_last_write(accesses, other))
+                .collect::<Vec<_>>()
         };
         last_writes.all.iter().flat_map(edges).collect()
     }
@@ -372,7 +489,8 @@ mod tests {
                     let edges = list_edges_to_last_writes(&last_writes, accesses);
                     let found = last_writes.find_cycle_closing_edges(accesses, &shared);
                     let expected = shared.find_cycle_closing_edges(&edges);
-                    let first = |edges: &[Edge]| edges.iter().take(EXAMPLES).copied().collect::<Vec<_>>();
+                    let first =
+                        |edges: &[Edge]| edges.iter().take(EXAMPLES).copied().collect::<Vec<_>>();
                     assert_eq!(first(&found), first(&expected), "{text}");
                     let reads = |edges: &[Edge]| {
                         let mut reads: Vec<u32> = edges.iter().map(|edge| edge.proof).collect();
@@ -402,14 +520,25 @@ mod tests {
         for _ in 0..4_000 {
             let text = generate_history_text(&mut g);
             parse_and_check_accesses(&text, |accesses| {
-                let (order, witness) = (CausalOrder::new(accesses), WitnessSearchResult::new(accesses));
-                let some = check_causal_memory(accesses, &order, &witness.explained_sessions, &|| true);
+                let (order, witness) = (
+                    CausalOrder::new(accesses),
+                    WitnessSearchResult::new(accesses),
+                );
+                let some =
+                    check_causal_memory(accesses, &order, &witness.explained_sessions, &|| true);
                 let none = vec![false; accesses.sessions.len()];
-                assert_eq!(some, check_causal_memory(accesses, &order, &none, &|| true), "{text}");
+                assert_eq!(
+                    some,
+                    check_causal_memory(accesses, &order, &none, &|| true),
+                    "{text}"
+                );
                 explained += witness.explained_sessions.iter().filter(|&&is| is).count();
                 others += witness.explained_sessions.iter().filter(|&&is| !is).count();
             });
         }
-        assert!(explained > 1_000 && others > 1_000, "{explained} explained, {others} not");
+        assert!(
+            explained > 1_000 && others > 1_000,
+            "{explained} explained, {others} not"
+        );
     }
 }

@@ -1,13 +1,16 @@
 //! Checks causal consistency and weaker levels.
 //!
-//! A *witness* is an order of all writes that explains every read. A witness proves sequential consistency.
-//! If [`WeakLevelChecker`] finds no witness, the modules `sessions` and `causal` check each weaker level.
+//! A *witness* is an order of all writes that explains every read. A witness proves sequential
+//! consistency. If [`WeakLevelChecker`] finds no witness, the modules `sessions` and `causal` check
+//! each weaker level.
 //!
 //! The algorithm builds the order in two steps:
-//! 1. The algorithm sorts the versions of each key by the sum of the first response time and the last
-//!    invocation time of their accesses. In a linearizable history, this order respects real time.
-//! 2. The algorithm merges the orders of all keys by the time at which each write takes effect. Writes take
-//!    effect as early as possible, but after earlier writes to the key and after reads of older versions.
+//! 1. The algorithm sorts the versions of each key by the sum of the first response time and the
+//!    last invocation time of their accesses. In a linearizable history, this order respects real
+//!    time.
+//! 2. The algorithm merges the orders of all keys by the time at which each write takes effect.
+//!    Writes take effect as early as possible, but after earlier writes to the key and after reads
+//!    of older versions.
 //!
 //! **Cost:** O(n log n) for `n` accesses.
 
@@ -23,7 +26,8 @@ use super::{Level, LevelResult, causal};
 use crate::check::{CheckInput, Specification};
 use crate::history::{Completion, Function, HistoryOperation};
 
-/// With more than `MANY_SESSIONS` sessions, [`Level::Causal`] is faster than [`Level::CausalConvergent`].
+/// With more than `MANY_SESSIONS` sessions, [`Level::Causal`] is faster than
+/// [`Level::CausalConvergent`].
 const MANY_SESSIONS: usize = 200;
 
 #[derive(Debug)]
@@ -38,25 +42,48 @@ struct PreparedHistory<'o> {
 
 impl<'o> WeakLevelChecker<'o> {
     pub fn new(case: &'o CheckInput, specification: &'o Specification) -> Self {
-        let operations = HistoryOperations { all: &case.operations, names: &case.origin };
-        WeakLevelChecker(KeyAccesses::new(operations, specification).and_then(|accesses| {
-            operations.all.first().ok_or("the history has no operations")?;
-            let witness = WitnessSearchResult::new(&accesses);
-            Ok(PreparedHistory { accesses, witness, details: OnceLock::new() })
-        }))
+        let operations = HistoryOperations {
+            all: &case.operations,
+            names: &case.origin,
+        };
+        WeakLevelChecker(
+            KeyAccesses::new(operations, specification).and_then(|accesses| {
+                operations
+                    .all
+                    .first()
+                    .ok_or("the history has no operations")?;
+                let witness = WitnessSearchResult::new(&accesses);
+                Ok(PreparedHistory {
+                    accesses,
+                    witness,
+                    details: OnceLock::new(),
+                })
+            }),
+        )
     }
 
-    /// May return `None` for a sequentially consistent history, because the algorithm can miss a witness.
+    /// May return `None` for a sequentially consistent history, because the algorithm can miss a
+    /// witness.
     pub fn prove_sequential_consistency(&self) -> Option<LevelResult> {
         let witness = &self.0.as_ref().ok()?.witness;
         let result = LevelResult::new_valid(Level::Sequential);
-        witness.explains_all.then_some(LevelResult { algorithm: "one order of all writes", ..result })
+        witness.explains_all.then_some(LevelResult {
+            algorithm: "one order of all writes",
+            ..result
+        })
     }
 
     pub fn sort_causal_levels_by_cost(&self) -> [Level; 2] {
         use Level::{Causal, CausalConvergent};
-        let has_many = self.0.as_ref().is_ok_and(|prepared| prepared.accesses.sessions.len() > MANY_SESSIONS);
-        if has_many { [Causal, CausalConvergent] } else { [CausalConvergent, Causal] }
+        let has_many = self
+            .0
+            .as_ref()
+            .is_ok_and(|prepared| prepared.accesses.sessions.len() > MANY_SESSIONS);
+        if has_many {
+            [Causal, CausalConvergent]
+        } else {
+            [CausalConvergent, Causal]
+        }
     }
 
     /// Returns an unknown verdict for [`Level::Sequential`] and stronger levels.
@@ -64,10 +91,23 @@ impl<'o> WeakLevelChecker<'o> {
         self.check_level_with_time_limit(level, &|| true)
     }
 
-    pub fn check_level_with_time_limit(&self, level: Level, may_continue: &dyn Fn() -> bool) -> LevelResult {
-        let unknown = |why: &str| LevelResult { algorithm: "none", ..LevelResult::new_unknown(level, why) };
-        let PreparedHistory { accesses, witness, details } = match &self.0 {
-            Ok(_) if level <= Level::Sequential => return unknown("this level needs another check"),
+    pub fn check_level_with_time_limit(
+        &self,
+        level: Level,
+        may_continue: &dyn Fn() -> bool,
+    ) -> LevelResult {
+        let unknown = |why: &str| LevelResult {
+            algorithm: "none",
+            ..LevelResult::new_unknown(level, why)
+        };
+        let PreparedHistory {
+            accesses,
+            witness,
+            details,
+        } = match &self.0 {
+            Ok(_) if level <= Level::Sequential => {
+                return unknown("this level needs another check");
+            }
             Ok(prepared) => prepared,
             Err(why) => return unknown(why),
         };
@@ -81,7 +121,13 @@ impl<'o> WeakLevelChecker<'o> {
         let explained = &witness.explained_sessions;
         match level {
             Level::Causal => causal::check_causal_memory(accesses, order, explained, may_continue),
-            _ => SessionGuaranteeChecker { accesses, order, own, may_continue }.check_level(level),
+            _ => SessionGuaranteeChecker {
+                accesses,
+                order,
+                own,
+                may_continue,
+            }
+            .check_level(level),
         }
     }
 }
@@ -106,7 +152,8 @@ impl WitnessSearchResult {
             if access.is_read {
                 *position = rank.max(*position);
                 let next = order.next[access.version as usize];
-                explained[access.session as usize] &= next == NONE || *position < order.rank[next as usize];
+                explained[access.session as usize] &=
+                    next == NONE || *position < order.rank[next as usize];
             } else {
                 respects_causality &= *position < rank;
                 *position = rank;
@@ -115,16 +162,22 @@ impl WitnessSearchResult {
             }
             previous = Some(access);
         }
-        explained.iter_mut().for_each(|explained| *explained &= respects_causality);
+        explained
+            .iter_mut()
+            .for_each(|explained| *explained &= respects_causality);
         let has_legal_reads = accesses.thin_air_reads.is_empty() && !explained.contains(&false);
         let explains_all = has_atomic_swaps && has_legal_reads;
-        WitnessSearchResult { explains_all, explained_sessions: explained }
+        WitnessSearchResult {
+            explains_all,
+            explained_sessions: explained,
+        }
     }
 }
 
 struct WriteOrder {
     rank: Vec<u32>,
-    /// `next[v]` and `previous[v]` are the neighbours of version `v` among the versions of the same key.
+    /// `next[v]` and `previous[v]` are the neighbours of version `v` among the versions of the same
+    /// key.
     next: Vec<u32>,
     previous: Vec<u32>,
 }
@@ -137,7 +190,8 @@ impl WriteOrder {
         // The order omits a write without a response, unless a client read the written value.
         let happened = |version: &u32| first_completion[*version as usize] != NEVER;
         let mut all: Vec<u32> = (0..versions.len() as u32).filter(happened).collect();
-        let sum = |version: u32| first_completion[version as usize] + last_invocation[version as usize];
+        let sum =
+            |version: u32| first_completion[version as usize] + last_invocation[version as usize];
         all.sort_by_cached_key(|&version| (versions[version as usize].key, sum(version), version));
 
         let (mut next, mut previous) = (vec![NONE; versions.len()], vec![NONE; versions.len()]);
@@ -146,7 +200,8 @@ impl WriteOrder {
         let mut deadline = first_completion;
         for of_key in all.chunk_by(|a, b| versions[*a as usize].key == versions[*b as usize].key) {
             for pair in of_key.windows(2).rev() {
-                deadline[pair[0] as usize] = deadline[pair[0] as usize].min(deadline[pair[1] as usize]);
+                deadline[pair[0] as usize] =
+                    deadline[pair[0] as usize].min(deadline[pair[1] as usize]);
             }
             let (mut last_write, mut last_read) = (0, 0);
             for pair in of_key.windows(2) {
@@ -155,20 +210,35 @@ impl WriteOrder {
                 previous[following as usize] = version;
                 last_write = accesses.find_invocation_of_write(following).max(last_write);
                 last_read = last_invocation[version as usize].max(last_read);
-                effect[following as usize] = last_read.min(deadline[following as usize]).max(last_write);
+                effect[following as usize] =
+                    last_read.min(deadline[following as usize]).max(last_write);
             }
         }
         all.sort_by_cached_key(|&version| effect[version as usize]);
         let mut rank = vec![0; versions.len()];
-        let written = (1..).zip(&all).filter(|(_, v)| !versions[**v as usize].is_initial_version());
+        let written = (1..)
+            .zip(&all)
+            .filter(|(_, v)| !versions[**v as usize].is_initial_version());
         written.for_each(|(position, &version)| rank[version as usize] = position);
-        WriteOrder { rank, next, previous }
+        WriteOrder {
+            rank,
+            next,
+            previous,
+        }
     }
 
-    /// A compare-and-set must directly follow the write of the value that the compare-and-set replaces.
-    fn is_cas_legal(&self, all: &KeyAccesses<'_>, write: &KeyAccess, read: Option<&KeyAccess>) -> bool {
+    /// A compare-and-set must directly follow the write of the value that the compare-and-set
+    /// replaces.
+    fn is_cas_legal(
+        &self,
+        all: &KeyAccesses<'_>,
+        write: &KeyAccess,
+        read: Option<&KeyAccess>,
+    ) -> bool {
         let HistoryOperation { f, input, .. } = &all.operations[write.operation];
-        let Some((old, _)) = input.as_pair().filter(|_| *f == Function::Cas) else { return true };
+        let Some((old, _)) = input.as_pair().filter(|_| *f == Function::Cas) else {
+            return true;
+        };
         let previous = self.previous[write.version as usize];
         let has_old_value = || previous != NONE && all.written_value(previous) == Some(old);
         read.map_or_else(has_old_value, |read| read.version == previous)
@@ -176,7 +246,10 @@ impl WriteOrder {
 }
 
 fn find_first_completion_per_version(accesses: &KeyAccesses<'_>) -> Vec<EventTime> {
-    let initial = accesses.versions.iter().map(|v| if v.is_initial_version() { 0 } else { NEVER });
+    let initial = accesses
+        .versions
+        .iter()
+        .map(|v| if v.is_initial_version() { 0 } else { NEVER });
     let mut first: Vec<EventTime> = initial.collect();
     for access in &accesses.all {
         let operation = &accesses.operations[access.operation];
@@ -189,9 +262,15 @@ fn find_first_completion_per_version(accesses: &KeyAccesses<'_>) -> Vec<EventTim
 }
 
 /// A stale read does not count as the last access to a version.
-fn find_last_access_to_each_version(accesses: &KeyAccesses<'_>, completions: &[EventTime]) -> Vec<EventTime> {
+fn find_last_access_to_each_version(
+    accesses: &KeyAccesses<'_>,
+    completions: &[EventTime],
+) -> Vec<EventTime> {
     let mut versions: Vec<u32> = (0..accesses.versions.len() as u32).collect();
-    let mut last: Vec<EventTime> = versions.iter().map(|&v| accesses.find_invocation_of_write(v)).collect();
+    let mut last: Vec<EventTime> = versions
+        .iter()
+        .map(|&v| accesses.find_invocation_of_write(v))
+        .collect();
     versions.sort_by_cached_key(|&version| completions[version as usize]);
     let mut seen = versions.into_iter().peekable();
     // For each key, `newest` is the latest time at which a confirmed write was invoked.
@@ -234,14 +313,29 @@ mod tests {
                         _ => (Function::Read, Value::Nil),
                     };
                     let (process, key) = (client as u64, Some(Value::Int(below(3) as i64)));
-                    let event = Event { process, kind: Kind::Invoke, f, key, value, time: None };
+                    let event = Event {
+                        process,
+                        kind: Kind::Invoke,
+                        f,
+                        key,
+                        value,
+                        time: None,
+                    };
                     events.push(event.clone());
-                    open[client] = Some((Event { kind: Kind::Ok, ..event }, false));
+                    open[client] = Some((
+                        Event {
+                            kind: Kind::Ok,
+                            ..event
+                        },
+                        false,
+                    ));
                 }
                 None => {}
                 Some((event, is_executed @ false)) => {
                     *is_executed = true;
-                    let Some(Value::Int(key)) = event.key else { unreachable!() };
+                    let Some(Value::Int(key)) = event.key else {
+                        unreachable!()
+                    };
                     let register = &mut registers[key as usize];
                     match event.value {
                         Value::Int(value) => *register = value,
@@ -259,15 +353,26 @@ mod tests {
     }
 
     fn find_witness_and_check_linearizability(small: &SmallHistory) -> (bool, bool) {
-        let SmallHistory { specification, history } = small;
-        let case = specification.case(history, history.operations().unwrap()).unwrap();
-        let has_witness =
-            WeakLevelChecker::new(&case, specification).prove_sequential_consistency().is_some();
+        let SmallHistory {
+            specification,
+            history,
+        } = small;
+        let case = specification
+            .case(history, history.operations().unwrap())
+            .unwrap();
+        let has_witness = WeakLevelChecker::new(&case, specification)
+            .prove_sequential_consistency()
+            .is_some();
         if has_witness {
-            let found = SequentialConsistencyCheck::new(&case).run(&mut Budget::UNLIMITED.clone()).unwrap();
+            let found = SequentialConsistencyCheck::new(&case)
+                .run(&mut Budget::UNLIMITED.clone())
+                .unwrap();
             assert_eq!(found.verdict, Verdict::Valid, "{small:?}");
         }
-        (has_witness, judge(&case, &mut Budget::UNLIMITED.clone()).verdict == Verdict::Valid)
+        (
+            has_witness,
+            judge(&case, &mut Budget::UNLIMITED.clone()).verdict == Verdict::Valid,
+        )
     }
 
     #[test]
@@ -277,13 +382,18 @@ mod tests {
         for round in 0..3_000 {
             let has_errors = round % 2 == 1;
             let history = generate_register_history(&mut g, 25, has_errors);
-            let small =
-                SmallHistory { specification: Specification::new(ModelName::Register, Value::Nil), history };
+            let small = SmallHistory {
+                specification: Specification::new(ModelName::Register, Value::Nil),
+                history,
+            };
             let (has_witness, is_linearizable) = find_witness_and_check_linearizability(&small);
             assert!(has_witness || has_errors, "{small:?}");
             only_sequential += u32::from(has_witness && !is_linearizable);
         }
-        assert!(only_sequential > 20, "{only_sequential} are only sequential");
+        assert!(
+            only_sequential > 20,
+            "{only_sequential} are only sequential"
+        );
     }
 
     /// The checker may find no witness for a linearizable history with compare-and-sets.
@@ -292,10 +402,17 @@ mod tests {
         let mut g = Gen::from_size_and_seed(100, 1);
         let (mut linearizable, mut only_sequential) = (0, 0);
         for round in 0..8_000 {
-            let (model, noise) =
-                ([ModelName::Register, ModelName::CasRegister][round % 2], [0, 12][round / 2 % 2]);
-            let small =
-                HistoryGenerator { model, operations: 14, unique: true, noise }.generate_history(&mut g);
+            let (model, noise) = (
+                [ModelName::Register, ModelName::CasRegister][round % 2],
+                [0, 12][round / 2 % 2],
+            );
+            let small = HistoryGenerator {
+                model,
+                operations: 14,
+                unique: true,
+                noise,
+            }
+            .generate_history(&mut g);
             let (has_witness, is_linearizable) = find_witness_and_check_linearizability(&small);
             only_sequential += u32::from(has_witness && !is_linearizable);
             let is_empty = small.history.operations().unwrap().is_empty();

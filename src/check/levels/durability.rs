@@ -1,19 +1,21 @@
 //! Finds acknowledged writes that were lost, and reads of values that were rolled back.
 //!
-//! The last read of a key shows the final state. The *survivor* is the version that the last read returns. If
-//! other reads overlap the last read, the survivor is the last confirmed version of all these reads. A
-//! *rolled back* version was confirmed before the last read, but the last read returned an older version.
+//! The last read of a key shows the final state. The *survivor* is the version that the last read
+//! returns. If other reads overlap the last read, the survivor is the last confirmed version of all
+//! these reads. A *rolled back* version was confirmed before the last read, but the last read
+//! returned an older version.
 //!
 //! Dirty reads are anomaly P1 of Berenson et al., *A Critique of ANSI SQL Isolation Levels* (1995).
 //!
 //! **Cost:** O(n log n) for `n` operations.
 //!
-//! **Limits.** A stale last read counts as a lost write. Clients must read all keys after the last fault.
+//! **Limits.** A stale last read counts as a lost write. Clients must read all keys after the last
+//! fault.
 
 use super::LevelViolation;
 use super::accesses::{
-    EventTime, HistoryOperations, KeyAccesses, NEVER, NONE, TimedRead, TimedVersion, Timeline, Timelines,
-    find_completion_time, find_invocation_time,
+    EventTime, HistoryOperations, KeyAccesses, NEVER, NONE, TimedRead, TimedVersion, Timeline,
+    Timelines, find_completion_time, find_invocation_time,
 };
 use super::explanation::EXAMPLES;
 use super::fenwick::FenwickTree;
@@ -50,14 +52,23 @@ pub struct Durability {
 }
 
 impl Durability {
-    /// The model must be a register, a set or a counter. Each value that a register returns must be written
-    /// only once.
+    /// The model must be a register, a set or a counter. Each value that a register returns must be
+    /// written only once.
     pub fn of(operations: &[HistoryOperation], spec: &Specification) -> Result<Self, String> {
-        DurabilityCheck::check_writes(HistoryOperations { all: operations, names: SourceMap::EMPTY }, spec)
+        DurabilityCheck::check_writes(
+            HistoryOperations {
+                all: operations,
+                names: SourceMap::EMPTY,
+            },
+            spec,
+        )
     }
 
     pub fn measure_durability(case: &CheckInput, spec: &Specification) -> Result<Self, String> {
-        let operations = HistoryOperations { all: &case.operations, names: &case.origin };
+        let operations = HistoryOperations {
+            all: &case.operations,
+            names: &case.origin,
+        };
         DurabilityCheck::check_writes(operations, spec)
     }
 }
@@ -68,8 +79,14 @@ struct DurabilityCheck<'o> {
 }
 
 impl DurabilityCheck<'_> {
-    fn check_writes(operations: HistoryOperations<'_>, model: &Specification) -> Result<Durability, String> {
-        let mut check = DurabilityCheck { operations, found: Durability::default() };
+    fn check_writes(
+        operations: HistoryOperations<'_>,
+        model: &Specification,
+    ) -> Result<Durability, String> {
+        let mut check = DurabilityCheck {
+            operations,
+            found: Durability::default(),
+        };
         match model.model {
             ModelName::Set => check.check_durability_of_set(model)?,
             ModelName::Counter => check_counters(operations, model, &mut check.found),
@@ -80,7 +97,10 @@ impl DurabilityCheck<'_> {
 
     fn check_durability_of_registers(&mut self, accesses: &KeyAccesses<'_>) {
         let registers = Timelines::new(accesses);
-        registers.each.iter().for_each(|register| self.check_durability_of_register(register));
+        registers
+            .each
+            .iter()
+            .for_each(|register| self.check_durability_of_register(register));
         for read in &accesses.thin_air_reads {
             if read.failed_write == NONE {
                 self.found.unexpected.push(read.operation as usize);
@@ -88,34 +108,58 @@ impl DurabilityCheck<'_> {
                 self.report_dirty_read(read.failed_write, read.operation);
             }
         }
-        self.found.unexpected.extend(registers.future_reads.iter().map(|&read| read as usize));
+        self.found
+            .unexpected
+            .extend(registers.future_reads.iter().map(|&read| read as usize));
     }
 
     fn check_durability_of_register(&mut self, register: &Timeline) {
-        let acknowledged = || register.versions.iter().filter(|version| version.acknowledged != NEVER);
+        let acknowledged = || {
+            register
+                .versions
+                .iter()
+                .filter(|version| version.acknowledged != NEVER)
+        };
         self.found.acknowledged += acknowledged().count() as u64;
         self.found.reads += register.reads.len() as u64;
         let Some(last) = register.reads.last() else {
-            self.found.unread.extend(acknowledged().map(|version| version.operation as usize));
+            self.found
+                .unread
+                .extend(acknowledged().map(|version| version.operation as usize));
             return;
         };
-        let last_reads = register.reads.iter().filter(|read| read.returned > last.invoked);
+        let last_reads = register
+            .reads
+            .iter()
+            .filter(|read| read.returned > last.invoked);
         let versions = last_reads.map(|read| &register.versions[read.version as usize]);
-        let survivor = versions.max_by_key(|version| version.confirmed).expect("`last` returns a version");
-        let is_rolled_back = |v: &TimedVersion| v.invoked > survivor.confirmed && v.confirmed < last.invoked;
+        let survivor = versions
+            .max_by_key(|version| version.confirmed)
+            .expect("`last` returns a version");
+        let is_rolled_back =
+            |v: &TimedVersion| v.invoked > survivor.confirmed && v.confirmed < last.invoked;
         for version in acknowledged() {
             if version.acknowledged > last.invoked {
-                self.found.unread.extend((version.last_read == 0).then_some(version.operation as usize));
+                self.found
+                    .unread
+                    .extend((version.last_read == 0).then_some(version.operation as usize));
             } else if is_rolled_back(version) {
-                self.report_lost_write(version.operation, last.operation, "returned an older value");
+                self.report_lost_write(
+                    version.operation,
+                    last.operation,
+                    "returned an older value",
+                );
             }
         }
-        let is_dirty = |read: &&TimedRead| is_rolled_back(&register.versions[read.version as usize]);
+        let is_dirty =
+            |read: &&TimedRead| is_rolled_back(&register.versions[read.version as usize]);
         for read in register.reads.iter().filter(is_dirty) {
             self.found.dirty.push(read.operation as usize);
             let reads = [read.operation, last.operation];
             self.add_violation_example(self.found.dirty.len(), reads, |[read, last]| {
-                format!("{read}, returned a value that was rolled back: {last}, returned an older value")
+                format!(
+                    "{read}, returned a value that was rolled back: {last}, returned an older value"
+                )
             });
         }
         self.report_recovered_writes(register);
@@ -124,15 +168,27 @@ impl DurabilityCheck<'_> {
     fn report_recovered_writes(&mut self, register: &Timeline) {
         let mut queries = Vec::new();
         for (place, version) in (0..).zip(&register.versions) {
-            if version.operation == NONE || version.acknowledged != NEVER || version.last_read == 0 {
+            if version.operation == NONE || version.acknowledged != NEVER || version.last_read == 0
+            {
                 continue;
             }
             self.found.recovered.push(version.operation as usize);
             let given_up = find_completion_time(&self.operations[version.operation]);
             let seen = version.confirmed.max(given_up);
-            let spans = [(given_up, version.first_read, false), (seen, version.last_read, true)];
-            for (after, before, was_seen) in spans.into_iter().filter(|(after, before, _)| after < before) {
-                queries.push(StaleReadSearch { version: place, after, before, was_seen });
+            let spans = [
+                (given_up, version.first_read, false),
+                (seen, version.last_read, true),
+            ];
+            for (after, before, was_seen) in spans
+                .into_iter()
+                .filter(|(after, before, _)| after < before)
+            {
+                queries.push(StaleReadSearch {
+                    version: place,
+                    after,
+                    before,
+                    was_seen,
+                });
             }
         }
         for (query, read) in find_stale_reads(register, queries) {
@@ -144,7 +200,10 @@ impl DurabilityCheck<'_> {
             self.found.resurrected.push(write as usize);
             let read = register.reads[read as usize].operation;
             self.add_violation_example(self.found.resurrected.len(), [write, read], |[w, r]| {
-                format!("{w}, was never acknowledged, but was read, then missing from {r}, then read again")
+                format!(
+                    "{w}, was never acknowledged, but was read, then missing from {r}, then read \
+                     again"
+                )
             });
         }
     }
@@ -154,25 +213,38 @@ impl DurabilityCheck<'_> {
         self.found.lost.push(write as usize);
         let operations = self.operations;
         self.add_violation_example(self.found.lost.len(), [write, last], |[text, last]| {
-            let event = operations.names.locate_event(find_completion_time(&operations[write]) as usize - 1);
-            format!("{text}, was acknowledged in {event} and is lost: {last}, came later and {result}")
+            let event = operations
+                .names
+                .locate_event(find_completion_time(&operations[write]) as usize - 1);
+            format!(
+                "{text}, was acknowledged in {event} and is lost: {last}, came later and {result}"
+            )
         });
     }
 
     fn report_dirty_read(&mut self, write: u32, read: u32) {
         self.found.dirty.push(read as usize);
         self.found.failed_seen.push(write as usize);
-        self.add_violation_example(self.found.failed_seen.len(), [write, read], |[write, read]| {
-            format!("{write}, failed, but {read}, returned its value")
-        });
+        self.add_violation_example(
+            self.found.failed_seen.len(),
+            [write, read],
+            |[write, read]| format!("{write}, failed, but {read}, returned its value"),
+        );
     }
 
     /// `count` is the number of violations of the same kind so far, including the new violation.
-    fn add_violation_example(&mut self, count: usize, pair: [u32; 2], tell: impl Fn([String; 2]) -> String) {
+    fn add_violation_example(
+        &mut self,
+        count: usize,
+        pair: [u32; 2],
+        tell: impl Fn([String; 2]) -> String,
+    ) {
         if count <= EXAMPLES {
             let story = tell(pair.map(|operation| self.operations.describe_operation(operation)));
             let operations = pair.map(|operation| operation as usize).to_vec();
-            self.found.examples.push(LevelViolation { story, operations });
+            self.found
+                .examples
+                .push(LevelViolation { story, operations });
         }
     }
 
@@ -180,10 +252,20 @@ impl DurabilityCheck<'_> {
         let operations = self.operations;
         let mut elements: HashTable<&Value, SetElement> = HashTable::new();
         for element in specification.initial.elements_of_list() {
-            elements.insert(element, SetElement { added: Some(0), ..SetElement::default() });
+            elements.insert(
+                element,
+                SetElement {
+                    added: Some(0),
+                    ..SetElement::default()
+                },
+            );
         }
         let reads = list_reads_of_set(operations)?;
-        let adds = || (0..).zip(operations.all).filter(|(_, operation)| operation.f != Function::Read);
+        let adds = || {
+            (0..)
+                .zip(operations.all)
+                .filter(|(_, operation)| operation.f != Function::Read)
+        };
         for (index, add) in adds() {
             let element = elements.get_or_insert_with(&add.input, SetElement::default);
             if add.outcome == Completion::Fail {
@@ -196,18 +278,29 @@ impl DurabilityCheck<'_> {
         }
         self.found.reads = reads.len() as u64;
         for element in reads.last().iter().flat_map(|(_, elements)| *elements) {
-            elements.get_or_insert_with(element, SetElement::default).is_in_last_read = true;
+            elements
+                .get_or_insert_with(element, SetElement::default)
+                .is_in_last_read = true;
         }
         let last = reads.last().map(|(read, _)| *read);
-        reads.into_iter().for_each(|read| self.check_read_of_set(read, last, &mut elements));
+        reads
+            .into_iter()
+            .for_each(|read| self.check_read_of_set(read, last, &mut elements));
         for (index, add) in adds() {
-            let Some(element) = elements.get(&&add.input) else { continue };
+            let Some(element) = elements.get(&&add.input) else {
+                continue;
+            };
             match add.outcome {
                 Completion::Ok if !element.is_in_last_read => match last {
-                    Some(last) if find_completion_time(add) < find_invocation_time(&operations[last]) => {
+                    Some(last)
+                        if find_completion_time(add) < find_invocation_time(&operations[last]) =>
+                    {
                         self.report_lost_write(index, last, "did not return it");
                     }
-                    _ => self.found.unread.extend((!element.is_read).then_some(index as usize)),
+                    _ => self
+                        .found
+                        .unread
+                        .extend((!element.is_read).then_some(index as usize)),
                 },
                 Completion::Info if element.is_read && !element.is_acknowledged => {
                     self.found.recovered.push(index as usize);
@@ -241,41 +334,80 @@ impl DurabilityCheck<'_> {
                 _ => is_unexpected = true,
             }
         }
-        self.found.unexpected.extend(is_unexpected.then_some(read as usize));
+        self.found
+            .unexpected
+            .extend(is_unexpected.then_some(read as usize));
         if let Some((element, later)) = rolled_back {
             self.found.dirty.push(read as usize);
             self.add_violation_example(self.found.dirty.len(), [read, later], |[read, later]| {
-                format!("{read}, returned {}, which {later}, did not return", element.to_short_text())
+                format!(
+                    "{read}, returned {}, which {later}, did not return",
+                    element.to_short_text()
+                )
             });
         }
     }
 
     fn into_result(self) -> Durability {
-        let DurabilityCheck { operations, mut found } = self;
+        let DurabilityCheck {
+            operations,
+            mut found,
+        } = self;
         for &read in found.unexpected.iter().take(EXAMPLES) {
             let read_text = operations.describe_operation(read as u32);
             let story = format!("{read_text}, returned a value that was never written");
-            found.examples.push(LevelViolation { story, operations: vec![read] });
+            found.examples.push(LevelViolation {
+                story,
+                operations: vec![read],
+            });
         }
         let reads = found.reads;
-        let Durability { lost, unread, recovered, late, resurrected, failed_seen, dirty, unexpected, .. } =
-            &mut found;
-        let is_valid = [&*lost, failed_seen, dirty, unexpected].iter().all(|list| list.is_empty());
+        let Durability {
+            lost,
+            unread,
+            recovered,
+            late,
+            resurrected,
+            failed_seen,
+            dirty,
+            unexpected,
+            ..
+        } = &mut found;
+        let is_valid = [&*lost, failed_seen, dirty, unexpected]
+            .iter()
+            .all(|list| list.is_empty());
         let (verdict, note) = match reads {
-            _ if !lost.is_empty() => (Verdict::Invalid, Some("a stale last read looks like a lost write")),
+            _ if !lost.is_empty() => (
+                Verdict::Invalid,
+                Some("a stale last read looks like a lost write"),
+            ),
             _ if !is_valid => (Verdict::Invalid, None),
             0 => (Verdict::Unknown, Some("no later read covers the writes")),
             _ => (Verdict::Valid, None),
         };
-        for list in [lost, unread, recovered, late, resurrected, failed_seen, dirty, unexpected] {
+        for list in [
+            lost,
+            unread,
+            recovered,
+            late,
+            resurrected,
+            failed_seen,
+            dirty,
+            unexpected,
+        ] {
             list.sort_unstable();
             list.dedup();
         }
-        Durability { verdict, note: note.map(str::to_owned), ..found }
+        Durability {
+            verdict,
+            note: note.map(str::to_owned),
+            ..found
+        }
     }
 }
 
-/// The search finds a read between `after` and `before` that returned an older version than `version`.
+/// The search finds a read between `after` and `before` that returned an older version than
+/// `version`.
 struct StaleReadSearch {
     version: u32,
     after: EventTime,
@@ -285,13 +417,19 @@ struct StaleReadSearch {
 }
 
 /// Returns the stale read that each search has found, as an index.
-fn find_stale_reads(register: &Timeline, mut queries: Vec<StaleReadSearch>) -> Vec<(StaleReadSearch, u32)> {
+fn find_stale_reads(
+    register: &Timeline,
+    mut queries: Vec<StaleReadSearch>,
+) -> Vec<(StaleReadSearch, u32)> {
     if queries.is_empty() {
         return Vec::new();
     }
     queries.sort_by_key(|query| (query.before, query.version, query.was_seen));
     let reads = &register.reads;
-    let mut by_return: Vec<_> = (0..).zip(reads).map(|(place, read)| (read.returned, place)).collect();
+    let mut by_return: Vec<_> = (0..)
+        .zip(reads)
+        .map(|(place, read)| (read.returned, place))
+        .collect();
     by_return.sort_unstable();
     let mut returned = by_return.into_iter().peekable();
     let mut oldest = FenwickTree::new(reads.len(), (NEVER, NONE), Ord::min);
@@ -299,9 +437,13 @@ fn find_stale_reads(register: &Timeline, mut queries: Vec<StaleReadSearch>) -> V
     for query in queries {
         while let Some((_, place)) = returned.next_if(|&(moment, _)| moment < query.before) {
             let version = reads[place as usize].version;
-            oldest.add_entry(place, (register.versions[version as usize].confirmed, place));
+            oldest.add_entry(
+                place,
+                (register.versions[version as usize].confirmed, place),
+            );
         }
-        let (confirmed, read) = oldest.aggregate_suffix(reads.partition_point(|r| r.invoked <= query.after));
+        let (confirmed, read) =
+            oldest.aggregate_suffix(reads.partition_point(|r| r.invoked <= query.after));
         if confirmed < register.versions[query.version as usize].invoked {
             answers.push((query, read));
         }
@@ -319,8 +461,9 @@ struct SetElement {
 }
 
 fn list_reads_of_set(operations: HistoryOperations<'_>) -> Result<Vec<(u32, &[Value])>, String> {
-    let reads =
-        (0..).zip(operations.all).filter(|(_, o)| o.f == Function::Read && o.outcome == Completion::Ok);
+    let reads = (0..)
+        .zip(operations.all)
+        .filter(|(_, o)| o.f == Function::Read && o.outcome == Completion::Ok);
     let reads = reads.filter_map(|(index, read)| match &read.output {
         Value::Nil => None,
         Value::List(elements) => Some(Ok((index, &**elements))),

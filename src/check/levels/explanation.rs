@@ -12,8 +12,8 @@ use crate::history::Value;
 pub(super) const EXAMPLES: usize = 3;
 
 impl KeyAccesses<'_> {
-    /// Each edge in `contradictions` completes a cycle of ordering constraints. A *cyclic read* returns the
-    /// value of a write that depends on the read.
+    /// Each edge in `contradictions` completes a cycle of ordering constraints. A *cyclic read*
+    /// returns the value of a write that depends on the read.
     pub(super) fn explain_violations(
         &self,
         level: Level,
@@ -21,18 +21,38 @@ impl KeyAccesses<'_> {
         cyclic_reads: &[u32],
         find_return_path: &dyn Fn(&Edge) -> Vec<Edge>,
     ) -> LevelResult {
-        let OrderConstraints { edges, stale_initial_reads } = contradictions;
-        let proofs = edges.iter().chain(stale_initial_reads).map(|edge| edge.proof);
+        let OrderConstraints {
+            edges,
+            stale_initial_reads,
+        } = contradictions;
+        let proofs = edges
+            .iter()
+            .chain(stale_initial_reads)
+            .map(|edge| edge.proof);
         let reads: BTreeSet<u32> = proofs.chain(cyclic_reads.iter().copied()).collect();
         let violations = reads.len() + self.thin_air_reads.len();
         if violations == 0 {
             return LevelResult::new_valid(level);
         }
-        let thin_air = self.thin_air_reads.iter().map(|read| self.explain_thin_air_read(read));
-        let stale = stale_initial_reads.iter().map(|stale| self.explain_stale_read(stale));
-        let cyclic = cyclic_reads.iter().map(|&read| self.explain_causal_cycle(read));
-        let cycles = edges.iter().map(|edge| self.explain_ordering_cycle(edge, &find_return_path(edge)));
-        let examples = thin_air.chain(stale).chain(cyclic).chain(cycles).take(EXAMPLES).collect();
+        let thin_air = self
+            .thin_air_reads
+            .iter()
+            .map(|read| self.explain_thin_air_read(read));
+        let stale = stale_initial_reads
+            .iter()
+            .map(|stale| self.explain_stale_read(stale));
+        let cyclic = cyclic_reads
+            .iter()
+            .map(|&read| self.explain_causal_cycle(read));
+        let cycles = edges
+            .iter()
+            .map(|edge| self.explain_ordering_cycle(edge, &find_return_path(edge)));
+        let examples = thin_air
+            .chain(stale)
+            .chain(cyclic)
+            .chain(cycles)
+            .take(EXAMPLES)
+            .collect();
         LevelResult::new_invalid(level, violations as u64, examples)
     }
 
@@ -40,17 +60,33 @@ impl KeyAccesses<'_> {
         let (operations, names) = (self.operations, self.operations.names);
         let operation = &operations[read.operation];
         let value = find_read_value(operation).map_or("nil".to_owned(), Value::to_short_text);
-        let key = operation.key.as_ref().map_or(String::new(), |k| format!(" of key {}", k.to_short_text()));
+        let key = operation
+            .key
+            .as_ref()
+            .map_or(String::new(), |k| format!(" of key {}", k.to_short_text()));
         let failed_write = operations.all.get(read.failed_write as usize);
         let why = failed_write.map_or("which was never written".to_owned(), |failed| {
-            format!("but the write by {} failed", names.describe_process(failed.process))
+            format!(
+                "but the write by {} failed",
+                names.describe_process(failed.process)
+            )
         });
-        let story = format!("{} read {value}{key}, {why}", names.describe_process(operation.process));
-        LevelViolation::new(story, failed_write.map(|_| read.failed_write as usize), read.operation as usize)
+        let story = format!(
+            "{} read {value}{key}, {why}",
+            names.describe_process(operation.process)
+        );
+        LevelViolation::new(
+            story,
+            failed_write.map(|_| read.failed_write as usize),
+            read.operation as usize,
+        )
     }
 
     fn explain_stale_read(&self, edge: &Edge) -> LevelViolation {
-        let (order, newer) = (self.explain_ordering_edge(edge), self.describe_value(edge.from));
+        let (order, newer) = (
+            self.explain_ordering_edge(edge),
+            self.describe_value(edge.from),
+        );
         let story = format!("{order}, although {newer} is newer");
         LevelViolation::new(
             story,
@@ -60,27 +96,45 @@ impl KeyAccesses<'_> {
     }
 
     fn explain_causal_cycle(&self, read: u32) -> LevelViolation {
-        let (process, value) = (self.describe_process_of_access(read), self.describe_value_and_key(read));
-        let story = format!("{process} read {value}, but the write of this value depends on the read");
-        LevelViolation::new(story, self.find_writing_operation(read), self[read].operation as usize)
+        let (process, value) = (
+            self.describe_process_of_access(read),
+            self.describe_value_and_key(read),
+        );
+        let story =
+            format!("{process} read {value}, but the write of this value depends on the read");
+        LevelViolation::new(
+            story,
+            self.find_writing_operation(read),
+            self[read].operation as usize,
+        )
     }
 
     fn explain_ordering_cycle(&self, edge: &Edge, rest: &[Edge]) -> LevelViolation {
         let mut story = self.explain_ordering_edge(edge);
         if edge.reason != EdgeReason::ReadsFrom {
-            let (from, to) = (self.describe_value_and_key(edge.from), self.describe_value(edge.to));
+            let (from, to) = (
+                self.describe_value_and_key(edge.from),
+                self.describe_value(edge.to),
+            );
             story += &format!(", so {from} comes before {to}");
         }
-        let others = rest.iter().filter(|edge| edge.reason != EdgeReason::ReadsFrom);
-        let others: Vec<String> = others.map(|edge| self.explain_ordering_edge(edge)).collect();
+        let others = rest
+            .iter()
+            .filter(|edge| edge.reason != EdgeReason::ReadsFrom);
+        let others: Vec<String> = others
+            .map(|edge| self.explain_ordering_edge(edge))
+            .collect();
         if !others.is_empty() {
             story += &format!("; but {}", others.join(", and "));
         }
         let proof = |edge: &Edge| self[edge.proof].operation as usize;
-        let path = rest.iter().flat_map(|edge| [self.find_writing_operation(edge.from), Some(proof(edge))]);
+        let path = rest
+            .iter()
+            .flat_map(|edge| [self.find_writing_operation(edge.from), Some(proof(edge))]);
         LevelViolation::new(
             story,
-            path.chain([self.find_writing_operation(edge.from)]).flatten(),
+            path.chain([self.find_writing_operation(edge.from)])
+                .flatten(),
             proof(edge),
         )
     }
@@ -88,7 +142,13 @@ impl KeyAccesses<'_> {
     fn explain_ordering_edge(&self, edge: &Edge) -> String {
         let process = self.describe_process_of_access(edge.proof);
         let [from, to] = [edge.from, edge.to].map(|access| self.describe_value_and_key(access));
-        let verb = |access: u32| if self[access].is_read { "read" } else { "wrote" };
+        let verb = |access: u32| {
+            if self[access].is_read {
+                "read"
+            } else {
+                "wrote"
+            }
+        };
         let [first_verb, last_verb] = [edge.from, edge.proof].map(verb);
         let had_seen = format!("{process} {last_verb} {to} after it had seen a write that");
         let of = |session: u32| self.describe_process_of_access(self.sessions[session as usize][0]);
@@ -97,14 +157,22 @@ impl KeyAccesses<'_> {
             EdgeReason::ReadThenWrite => format!("{process} read {from} before it wrote {to}"),
             EdgeReason::WriteThenRead => format!("{process} read {to} after it had written {from}"),
             EdgeReason::ReadThenRead => format!("{process} read {to} after it had read {from}"),
-            EdgeReason::ReadAfterLaterWrite(other) => format!("{had_seen} {} issued after {from}", of(other)),
-            EdgeReason::ReadAfterDependentWrite(other) | EdgeReason::WriteAfterDependentWrite(other) => {
+            EdgeReason::ReadAfterLaterWrite(other) => {
+                format!("{had_seen} {} issued after {from}", of(other))
+            }
+            EdgeReason::ReadAfterDependentWrite(other)
+            | EdgeReason::WriteAfterDependentWrite(other) => {
                 format!("{had_seen} depends on a read of {from} by {}", of(other))
             }
             EdgeReason::CausalPast(other) => {
-                format!("{process} read {to} while {from}, written by {}, was in its causal past", of(other))
+                format!(
+                    "{process} read {to} while {from}, written by {}, was in its causal past",
+                    of(other)
+                )
             }
-            EdgeReason::SessionOrder => format!("{process} {first_verb} {from} and then {last_verb} {to}"),
+            EdgeReason::SessionOrder => {
+                format!("{process} {first_verb} {from} and then {last_verb} {to}")
+            }
             EdgeReason::ReadsFrom => format!("{process} read {to}"),
         }
     }
@@ -115,25 +183,37 @@ impl KeyAccesses<'_> {
     }
 
     fn describe_process_of_access(&self, access: u32) -> String {
-        self.operations.names.describe_process(self.operations[self[access].operation].process)
+        self.operations
+            .names
+            .describe_process(self.operations[self[access].operation].process)
     }
 
     fn describe_value(&self, access: u32) -> String {
-        self.written_value(self[access].version).map_or("the initial value".to_owned(), Value::to_short_text)
+        self.written_value(self[access].version)
+            .map_or("the initial value".to_owned(), Value::to_short_text)
     }
 
     fn describe_value_and_key(&self, access: u32) -> String {
         let key = self.keys[self[access].key as usize];
-        let key = key.map_or(String::new(), |key| format!(" of key {}", key.to_short_text()));
+        let key = key.map_or(String::new(), |key| {
+            format!(" of key {}", key.to_short_text())
+        });
         self.describe_value(access) + &key
     }
 }
 
 impl LevelViolation {
     /// The list of operations ends with `culprit` and has no duplicates.
-    pub(super) fn new(story: String, others: impl IntoIterator<Item = usize>, culprit: usize) -> Self {
+    pub(super) fn new(
+        story: String,
+        others: impl IntoIterator<Item = usize>,
+        culprit: usize,
+    ) -> Self {
         let mut known = BTreeSet::from([culprit]);
         let others = others.into_iter().filter(|&other| known.insert(other));
-        LevelViolation { story, operations: others.chain([culprit]).collect() }
+        LevelViolation {
+            story,
+            operations: others.chain([culprit]).collect(),
+        }
     }
 }

@@ -1,6 +1,8 @@
-//! A Fenwick tree finds the sum or minimum of the last `n` entries in logarithmic time (Fenwick 1994).
+//! A Fenwick tree finds the sum or minimum of the last `n` entries in logarithmic time (Fenwick
+//! 1994).
 
-/// The function `join` must be associative and commutative, and `neutral` must be its neutral element.
+/// The function `join` must be associative and commutative, and `neutral` must be its neutral
+/// element.
 pub(super) struct FenwickTree<T, F> {
     neutral: T,
     join: F,
@@ -10,7 +12,11 @@ pub(super) struct FenwickTree<T, F> {
 
 impl<T: Copy, F: Fn(T, T) -> T> FenwickTree<T, F> {
     pub(super) fn new(entries: usize, neutral: T, join: F) -> Self {
-        FenwickTree { neutral, join, tree: vec![neutral; entries + 1] }
+        FenwickTree {
+            neutral,
+            join,
+            tree: vec![neutral; entries + 1],
+        }
     }
 
     pub(super) fn add_entry(&mut self, index: u32, entry: T) {

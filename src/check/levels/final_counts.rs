@@ -1,14 +1,14 @@
 //! Checks that the final reads of a counter contain every acknowledged add.
 //!
-//! A final read has Jepsen's mark `:final? true`, and each final read must be correct. Without such a mark, the
-//! last read of the key, or one of the reads that overlap it, must be correct.
+//! A final read has Jepsen's mark `:final? true`, and each final read must be correct. Without such
+//! a mark, the last read of the key, or one of the reads that overlap it, must be correct.
 //!
-//! A read must contain every add that was acknowledged before the read began. It may contain any of the
-//! concurrent and unacknowledged adds. A sum does not identify its adds, so the result lists the fewest adds
-//! whose loss can explain the sum: the largest ones.
+//! A read must contain every add that was acknowledged before the read began. It may contain any of
+//! the concurrent and unacknowledged adds. A sum does not identify its adds, so the result lists
+//! the fewest adds whose loss can explain the sum: the largest ones.
 //!
-//! **Limits.** Losses of positive and negative adds can cancel out. An add that is applied twice looks like
-//! the loss of an add with the opposite sign.
+//! **Limits.** Losses of positive and negative adds can cancel out. An add that is applied twice
+//! looks like the loss of an add with the opposite sign.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -32,7 +32,12 @@ pub(super) fn check_counters(
     let initial = extract_number(&spec.initial).unwrap_or(0);
     let mut counters: BTreeMap<Option<&Value>, Counter<'_>> = BTreeMap::new();
     for (index, operation) in (0..).zip(operations.all) {
-        let empty = || Counter { operations, initial, adds: Vec::new(), reads: Vec::new() };
+        let empty = || Counter {
+            operations,
+            initial,
+            adds: Vec::new(),
+            reads: Vec::new(),
+        };
         let counter = counters.entry(operation.key.as_ref()).or_insert_with(empty);
         if operation.f == Function::Read {
             let sum = extract_number(&operation.output);
@@ -50,7 +55,11 @@ pub(super) fn check_counters(
 
 /// A sum of 64-bit numbers needs more than 64 bits.
 fn extract_number(value: &Value) -> Option<i128> {
-    if let Value::Int(number) = value { Some(i128::from(*number)) } else { None }
+    if let Value::Int(number) = value {
+        Some(i128::from(*number))
+    } else {
+        None
+    }
 }
 
 /// The index of an operation, and the number that it adds or returns.
@@ -77,15 +86,24 @@ impl Counter<'_> {
     fn check_final_reads(&self, found: &mut Durability) {
         let operations = self.operations;
         let is_marked = |(read, _): &Access| {
-            let HistoryOperation { invoked, returned, .. } = operations[*read];
-            returned.into_iter().chain([invoked]).any(|event| operations.names.is_marked_final(event))
+            let HistoryOperation {
+                invoked, returned, ..
+            } = operations[*read];
+            returned
+                .into_iter()
+                .chain([invoked])
+                .any(|event| operations.names.is_marked_final(event))
         };
         let marked: Vec<Access> = self.reads.iter().copied().filter(is_marked).collect();
         let last = marked.last().or(self.reads.last());
         let last_start = last.map_or(0, |(read, _)| find_invocation_time(&operations[*read]));
 
         found.reads += self.reads.len() as u64;
-        for &(add, _) in self.adds.iter().filter(|(add, _)| operations[*add].outcome == Completion::Ok) {
+        for &(add, _) in self
+            .adds
+            .iter()
+            .filter(|(add, _)| operations[*add].outcome == Completion::Ok)
+        {
             found.acknowledged += 1;
             if find_completion_time(&operations[add]) > last_start {
                 found.unread.push(add as usize);
@@ -93,16 +111,27 @@ impl Counter<'_> {
         }
 
         let wrong = if marked.is_empty() {
-            let overlaps = |(read, _): &&Access| find_completion_time(&operations[*read]) > last_start;
+            let overlaps =
+                |(read, _): &&Access| find_completion_time(&operations[*read]) > last_start;
             let last_reads = self.reads.iter().filter(overlaps);
             let all_wrong: Option<Vec<_>> = last_reads.map(|read| self.check_read(*read)).collect();
-            all_wrong.into_iter().flatten().min_by_key(|wrong| wrong.lost.len()).into_iter().collect()
+            all_wrong
+                .into_iter()
+                .flatten()
+                .min_by_key(|wrong| wrong.lost.len())
+                .into_iter()
+                .collect()
         } else {
-            marked.into_iter().filter_map(|read| self.check_read(read)).collect::<Vec<_>>()
+            marked
+                .into_iter()
+                .filter_map(|read| self.check_read(read))
+                .collect::<Vec<_>>()
         };
 
         let unexplained = wrong.iter().filter(|wrong| wrong.lost.is_empty());
-        found.unexpected.extend(unexplained.map(|wrong| wrong.read as usize));
+        found
+            .unexpected
+            .extend(unexplained.map(|wrong| wrong.read as usize));
         let losses = wrong.iter().filter(|wrong| !wrong.lost.is_empty());
         if let Some(worst) = losses.max_by_key(|wrong| wrong.lost.len()) {
             self.report_loss(worst, found);
@@ -112,7 +141,10 @@ impl Counter<'_> {
     fn check_read(&self, (read, sum): Access) -> Option<WrongSum> {
         let start = find_invocation_time(&self.operations[read]);
         let end = find_completion_time(&self.operations[read]);
-        let earlier = self.adds.iter().filter(|(add, _)| find_invocation_time(&self.operations[*add]) < end);
+        let earlier = self
+            .adds
+            .iter()
+            .filter(|(add, _)| find_invocation_time(&self.operations[*add]) < end);
         let (mut required, optional): (Vec<Access>, Vec<Access>) = earlier.partition(|(add, _)| {
             let add = &self.operations[*add];
             add.outcome == Completion::Ok && find_completion_time(add) < start
@@ -120,11 +152,15 @@ impl Counter<'_> {
 
         let base = self.initial + required.iter().map(|(_, amount)| amount).sum::<i128>();
         let ranges = list_possible_sums(base, &optional);
-        if ranges.iter().any(|&(low, high)| (low..=high).contains(&sum)) {
+        if ranges
+            .iter()
+            .any(|&(low, high)| (low..=high).contains(&sum))
+        {
             return None;
         }
 
-        // The sum is too low if `missing` is positive, and lies between two possible sums if `missing` is 0.
+        // The sum is too low if `missing` is positive, and lies between two possible sums if
+        // `missing` is 0.
         let lowest = ranges[0].0;
         let highest = ranges[ranges.len() - 1].1;
         let missing = sum.clamp(lowest, highest) - sum;
@@ -142,19 +178,35 @@ impl Counter<'_> {
         if explained < missing.abs() {
             lost.clear();
         }
-        Some(WrongSum { read, lowest, highest, lost })
+        Some(WrongSum {
+            read,
+            lowest,
+            highest,
+            lost,
+        })
     }
 
     fn report_loss(&self, wrong: &WrongSum, found: &mut Durability) {
-        let WrongSum { read, lowest, highest, lost } = wrong;
+        let WrongSum {
+            read,
+            lowest,
+            highest,
+            lost,
+        } = wrong;
         found.lost.extend(lost.iter().map(|&add| add as usize));
 
         if found.examples.len() < EXAMPLES {
-            let expected =
-                if lowest == highest { lowest.to_string() } else { format!("{lowest} to {highest}") };
+            let expected = if lowest == highest {
+                lowest.to_string()
+            } else {
+                format!("{lowest} to {highest}")
+            };
             let text = self.operations.describe_operation(*read);
             let story = format!("{text}, lacks acknowledged adds: the sum must be {expected}");
-            found.examples.push(LevelViolation { story, operations: vec![*read as usize] });
+            found.examples.push(LevelViolation {
+                story,
+                operations: vec![*read as usize],
+            });
         }
     }
 }
@@ -163,7 +215,10 @@ impl Counter<'_> {
 fn list_possible_sums(base: i128, optional: &[Access]) -> Vec<(i128, i128)> {
     let mut ranges = vec![(base, base)];
     for (_, amount) in optional {
-        let mut all: Vec<_> = ranges.iter().map(|(low, high)| (low + amount, high + amount)).collect();
+        let mut all: Vec<_> = ranges
+            .iter()
+            .map(|(low, high)| (low + amount, high + amount))
+            .collect();
         all.append(&mut ranges);
         all.sort_unstable();
 

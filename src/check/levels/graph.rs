@@ -1,8 +1,8 @@
 //! Finds cycles of ordering constraints between accesses.
 //!
-//! An edge from `a` to `b` means that access `a` precedes access `b`. A cycle violates the consistency level.
-//! Each cycle contains an edge that leads backward in the causal order. Few edges lead backward, so the
-//! search for cycles skips most accesses.
+//! An edge from `a` to `b` means that access `a` precedes access `b`. A cycle violates the
+//! consistency level. Each cycle contains an edge that leads backward in the causal order. Few
+//! edges lead backward, so the search for cycles skips most accesses.
 
 use std::collections::VecDeque;
 
@@ -41,12 +41,26 @@ pub(super) enum EdgeReason {
 }
 
 pub(super) fn list_causal_edges(accesses: &KeyAccesses<'_>) -> Vec<Edge> {
-    let edge = |from, to, reason| Edge { from, to, proof: to, reason };
-    let pairs = accesses.sessions.iter().flat_map(|session| session.windows(2));
+    let edge = |from, to, reason| Edge {
+        from,
+        to,
+        proof: to,
+        reason,
+    };
+    let pairs = accesses
+        .sessions
+        .iter()
+        .flat_map(|session| session.windows(2));
     let session_order = pairs.map(|pair| edge(pair[0], pair[1], EdgeReason::SessionOrder));
-    let reads = (0..).zip(&accesses.all).filter(|(_, access)| access.is_read);
-    let reads = reads.map(|(read, _)| (accesses.find_write(read), read)).filter(|&(write, _)| write != NONE);
-    session_order.chain(reads.map(|(write, read)| edge(write, read, EdgeReason::ReadsFrom))).collect()
+    let reads = (0..)
+        .zip(&accesses.all)
+        .filter(|(_, access)| access.is_read);
+    let reads = reads
+        .map(|(read, _)| (accesses.find_write(read), read))
+        .filter(|&(write, _)| write != NONE);
+    session_order
+        .chain(reads.map(|(write, read)| edge(write, read, EdgeReason::ReadsFrom)))
+        .collect()
 }
 
 /// A write precedes all reads of the written value, except on a causal cycle.
@@ -55,7 +69,8 @@ pub(super) struct CausalOrder {
     pub(super) all: Vec<u32>,
     /// Contains the position of each access in the list `all`.
     pub(super) rank: Vec<u32>,
-    /// Reads on a causal cycle, in ascending order. These reads are violations, and add no constraints.
+    /// Reads on a causal cycle, in ascending order. These reads are violations, and add no
+    /// constraints.
     pub(super) cyclic_reads: Vec<u32>,
     /// For each access, contains the number of its session and key in `pair_numbers`.
     pub(super) pair: Vec<u32>,
@@ -64,14 +79,27 @@ pub(super) struct CausalOrder {
 
 impl CausalOrder {
     pub(super) fn new(accesses: &KeyAccesses<'_>) -> Self {
-        let mut order = CausalOrder { rank: vec![NONE; accesses.all.len()], ..CausalOrder::default() };
+        let mut order = CausalOrder {
+            rank: vec![NONE; accesses.all.len()],
+            ..CausalOrder::default()
+        };
         for access in &accesses.all {
             let next = order.pair_numbers.len() as u32;
-            order.pair.push(*order.pair_numbers.get_or_insert_with((access.session, access.key), || next));
+            order.pair.push(
+                *order
+                    .pair_numbers
+                    .get_or_insert_with((access.session, access.key), || next),
+            );
         }
         let (waiting_sessions, ready_sessions) = (HashTable::new(), Vec::new());
         let next = vec![0; accesses.sessions.len()];
-        let mut builder = CausalOrderBuilder { accesses, order, waiting_sessions, next, ready_sessions };
+        let mut builder = CausalOrderBuilder {
+            accesses,
+            order,
+            waiting_sessions,
+            next,
+            ready_sessions,
+        };
         builder.sort_accesses_causally();
         builder.order
     }
@@ -99,11 +127,14 @@ impl CausalOrderBuilder<'_> {
             let edges = list_causal_edges(self.accesses);
             let pairs: Vec<(u32, u32)> = edges.iter().map(|edge| (edge.from, edge.to)).collect();
             let component = find_strongly_connected_components(&pairs);
-            let reads = edges.iter().filter(|edge| edge.reason == EdgeReason::ReadsFrom);
+            let reads = edges
+                .iter()
+                .filter(|edge| edge.reason == EdgeReason::ReadsFrom);
             let cyclic = reads.filter(|edge| component(edge.from) == component(edge.to));
             self.order.cyclic_reads = cyclic.map(|edge| edge.to).collect();
         }
-        // No order satisfies a causal cycle, so the builder puts some reads before the write of their value.
+        // No order satisfies a causal cycle, so the builder puts some reads before the write of
+        // their value.
         while self.order.all.len() < count as usize {
             for read in self.order.cyclic_reads.clone() {
                 let session = self.accesses[read].session;
@@ -116,7 +147,9 @@ impl CausalOrderBuilder<'_> {
     }
 
     fn find_next_access(&self, session: u32) -> Option<u32> {
-        self.accesses.sessions[session as usize].get(self.next[session as usize]).copied()
+        self.accesses.sessions[session as usize]
+            .get(self.next[session as usize])
+            .copied()
     }
 
     fn add_unblocked_accesses_to_order(&mut self, session: u32, last: u32) {
@@ -125,7 +158,9 @@ impl CausalOrderBuilder<'_> {
             while let Some(next) = self.find_next_access(session).filter(|&next| next <= last) {
                 let (access, write) = (self.accesses[next], self.accesses.find_write(next));
                 if access.is_read && write != NONE && self.order.rank[write as usize] == NONE {
-                    self.waiting_sessions.get_or_insert_with(access.version, Vec::new).push(session);
+                    self.waiting_sessions
+                        .get_or_insert_with(access.version, Vec::new)
+                        .push(session);
                     break;
                 }
                 self.add_access_to_order(next);
@@ -159,13 +194,16 @@ impl<'o> OrderingEdges<'o> {
 
     /// Returns the edges that start at the positions `first..=last` of the causal order.
     pub(super) fn list_outgoing_edges(&self, first: u32, last: u32) -> &[Edge] {
-        let begin = self.all.partition_point(|edge| self.rank[edge.from as usize] < first);
+        let begin = self
+            .all
+            .partition_point(|edge| self.rank[edge.from as usize] < first);
         let count = self.all[begin..].partition_point(|edge| self.rank[edge.from as usize] <= last);
         &self.all[begin..begin + count]
     }
 
-    /// Finds cycles in the graph with the additional edges `own`. The result maps each access on a cycle to
-    /// its strongly connected component. Returns `None` if no edge leads backward in the causal order.
+    /// Finds cycles in the graph with the additional edges `own`. The result maps each access on a
+    /// cycle to its strongly connected component. Returns `None` if no edge leads backward in the
+    /// causal order.
     pub(super) fn find_cycle_components(
         &self,
         own: impl Iterator<Item = (u32, u32)> + Clone,
@@ -176,21 +214,30 @@ impl<'o> OrderingEdges<'o> {
         if spans.is_empty() {
             return None;
         }
-        // Each edge to an earlier position covers an interval, and overlapping intervals form a span. Each cycle
-        // lies within one span.
+        // Each edge to an earlier position covers an interval, and overlapping intervals form a
+        // span. Each cycle lies within one span.
         spans.sort_unstable();
         spans.dedup_by(|next, previous| {
             let overlaps = next.0 <= previous.1;
-            previous.1 = if overlaps { previous.1.max(next.1) } else { previous.1 };
+            previous.1 = if overlaps {
+                previous.1.max(next.1)
+            } else {
+                previous.1
+            };
             overlaps
         });
         let find_span = |access: u32| {
-            let span = spans.partition_point(|&(first, _)| first <= rank(access)).checked_sub(1)?;
+            let span = spans
+                .partition_point(|&(first, _)| first <= rank(access))
+                .checked_sub(1)?;
             (rank(access) <= spans[span].1).then_some(span)
         };
         let mut edges: Vec<(u32, u32)> = Vec::new();
         for &(first, last) in &spans {
-            let shared = self.list_outgoing_edges(first, last).iter().filter(|edge| rank(edge.to) <= last);
+            let shared = self
+                .list_outgoing_edges(first, last)
+                .iter()
+                .filter(|edge| rank(edge.to) <= last);
             edges.extend(shared.map(|edge| (edge.from, edge.to)));
         }
         edges.extend(own.filter(|&(a, b)| find_span(a).is_some_and(|at| find_span(b) == Some(at))));
@@ -200,14 +247,19 @@ impl<'o> OrderingEdges<'o> {
     /// Returns the edges in `own` that are on a cycle and lead backward in the causal order.
     pub(super) fn find_cycle_closing_edges(&self, own: &[Edge]) -> Vec<Edge> {
         let pairs = own.iter().map(|edge| (edge.from, edge.to));
-        let Some(component) = self.find_cycle_components(pairs) else { return Vec::new() };
-        let is_backward = |edge: &&Edge| self.rank[edge.from as usize] >= self.rank[edge.to as usize];
-        let closes_cycle = |edge: &&Edge| is_backward(edge) && component(edge.from) == component(edge.to);
+        let Some(component) = self.find_cycle_components(pairs) else {
+            return Vec::new();
+        };
+        let is_backward =
+            |edge: &&Edge| self.rank[edge.from as usize] >= self.rank[edge.to as usize];
+        let closes_cycle =
+            |edge: &&Edge| is_backward(edge) && component(edge.from) == component(edge.to);
         own.iter().filter(closes_cycle).copied().collect()
     }
 }
 
-/// The result maps a vertex to its strongly connected component, or to `None` if the vertex has no edges.
+/// The result maps a vertex to its strongly connected component, or to `None` if the vertex has no
+/// edges.
 fn find_strongly_connected_components(edges: &[(u32, u32)]) -> impl Fn(u32) -> Option<u32> + use<> {
     let mut nodes: Vec<u32> = edges.iter().flat_map(|&(from, to)| [from, to]).collect();
     nodes.sort_unstable();
@@ -216,9 +268,16 @@ fn find_strongly_connected_components(edges: &[(u32, u32)]) -> impl Fn(u32) -> O
     let ends = edges.iter().map(|&(from, to)| (index(from), index(to)));
     let mut component = vec![NONE; nodes.len()];
     for (number, members) in (0..).zip(kosaraju_scc(&DiGraph::<(), ()>::from_edges(ends))) {
-        members.into_iter().for_each(|member| component[member.index()] = number);
+        members
+            .into_iter()
+            .for_each(|member| component[member.index()] = number);
     }
-    move |node| nodes.binary_search(&node).ok().map(|index| component[index])
+    move |node| {
+        nodes
+            .binary_search(&node)
+            .ok()
+            .map(|index| component[index])
+    }
 }
 
 /// Returns the shortest path from `edge.to` to `edge.from`.
@@ -226,7 +285,10 @@ pub(super) fn find_cycle_path(mut edges: Vec<Edge>, edge: &Edge) -> Vec<Edge> {
     edges.sort_by_key(|edge| edge.from);
     find_shortest_path(edge.to, edge.from, |node| {
         let begin = edges.partition_point(|edge| edge.from < node);
-        edges[begin..].iter().take_while(move |edge| edge.from == node).map(|edge| (edge.to, *edge))
+        edges[begin..]
+            .iter()
+            .take_while(move |edge| edge.from == node)
+            .map(|edge| (edge.to, *edge))
     })
 }
 
@@ -247,7 +309,10 @@ pub(super) fn find_shortest_path<E: Copy, I: Iterator<Item = (u32, E)>>(
         }
     }
     let (mut path, mut node) = (Vec::new(), to);
-    while let Some(&(previous, edge)) = reached_by.get(&node).filter(|_| path.is_empty() || node != from) {
+    while let Some(&(previous, edge)) = reached_by
+        .get(&node)
+        .filter(|_| path.is_empty() || node != from)
+    {
         path.push(edge);
         node = previous;
     }
@@ -260,7 +325,12 @@ mod tests {
     use super::*;
 
     fn create_ordering_edges(pairs: &[(u32, u32)]) -> Vec<Edge> {
-        let edge = |&(from, to): &(u32, u32)| Edge { from, to, proof: 0, reason: EdgeReason::WriteThenWrite };
+        let edge = |&(from, to): &(u32, u32)| Edge {
+            from,
+            to,
+            proof: 0,
+            reason: EdgeReason::WriteThenWrite,
+        };
         pairs.iter().map(edge).collect()
     }
 
@@ -270,24 +340,52 @@ mod tests {
         let contradictions = |shared: &[(u32, u32)], own: &[(u32, u32)]| {
             let found = OrderingEdges::new(create_ordering_edges(shared), &rank)
                 .find_cycle_closing_edges(&create_ordering_edges(own));
-            found.iter().map(|edge| (edge.from, edge.to)).collect::<Vec<_>>()
+            found
+                .iter()
+                .map(|edge| (edge.from, edge.to))
+                .collect::<Vec<_>>()
         };
         assert_eq!(contradictions(&[(0, 1), (1, 2)], &[(0, 2)]), []);
-        assert_eq!(contradictions(&[(0, 1), (1, 3)], &[(2, 1)]), [], "backward, but not on a cycle");
-        assert_eq!(contradictions(&[(0, 1), (1, 2), (3, 4)], &[(2, 0)]), [(2, 0)]);
-        assert_eq!(contradictions(&[(0, 1), (5, 6)], &[(1, 0), (6, 5)]), [(1, 0), (6, 5)]);
+        assert_eq!(
+            contradictions(&[(0, 1), (1, 3)], &[(2, 1)]),
+            [],
+            "backward, but not on a cycle"
+        );
+        assert_eq!(
+            contradictions(&[(0, 1), (1, 2), (3, 4)], &[(2, 0)]),
+            [(2, 0)]
+        );
+        assert_eq!(
+            contradictions(&[(0, 1), (5, 6)], &[(1, 0), (6, 5)]),
+            [(1, 0), (6, 5)]
+        );
         let own = [(0, 4), (3, 1), (4, 3), (2, 0)];
         assert_eq!(contradictions(&[(1, 2)], &own), [(3, 1), (4, 3), (2, 0)]);
-        assert_eq!(contradictions(&[(0, 4), (1, 2)], &[(3, 1), (4, 3)]), [], "overlapping spans");
-        assert_eq!(contradictions(&[], &[(3, 3)]), [(3, 3)], "an edge from a node to itself");
+        assert_eq!(
+            contradictions(&[(0, 4), (1, 2)], &[(3, 1), (4, 3)]),
+            [],
+            "overlapping spans"
+        );
+        assert_eq!(
+            contradictions(&[], &[(3, 3)]),
+            [(3, 3)],
+            "an edge from a node to itself"
+        );
     }
 
     #[test]
     fn search_finds_the_shortest_cycle_through_an_edge() {
         let edges = create_ordering_edges(&[(0, 1), (1, 2), (2, 3), (0, 2), (3, 0)]);
         let path = |from, to| {
-            let edge = Edge { from: to, to: from, ..edges[0] };
-            find_cycle_path(edges.clone(), &edge).iter().map(|edge| edge.to).collect::<Vec<_>>()
+            let edge = Edge {
+                from: to,
+                to: from,
+                ..edges[0]
+            };
+            find_cycle_path(edges.clone(), &edge)
+                .iter()
+                .map(|edge| edge.to)
+                .collect::<Vec<_>>()
         };
         assert_eq!(path(0, 3), [2, 3]);
         assert_eq!(path(3, 1), [0, 1]);

@@ -4,26 +4,29 @@ use crate::base::keys::{CheckSpec, choices};
 use crate::history::suggest_valid_names;
 
 choices! {
-    /// Restricts the histories that clients may observe. Each level comes before all levels that it implies.
+    /// Restricts the histories that clients may observe. Each level comes before all levels that it
+    /// implies.
     #[derive(PartialOrd, Ord, Hash, Default)]
     pub enum Level {
-        // Source: Herlihy and Wing, *Linearizability: A Correctness Condition for Concurrent Objects* (1990).
+        // Source: Herlihy and Wing, *Linearizability: A Correctness Condition for Concurrent
+        // Objects* (1990).
         /// All operations have a legal order that respects real time.
         #[default]
         Linearizable = "linearizable",
         // Source: Lamport, *How to Make a Multiprocessor Computer …* (1979).
         /// All operations have a legal order that respects the order of each session.
         Sequential = "sequential",
-        // Source: Viotti and Vukolić (2016), §3.3. Other names of causal convergence are causal+ and CCv.
+        // Source: Viotti and Vukolić (2016), §3.3. Other names of causal convergence are causal+
+        // and CCv.
         /// All sessions agree on one order of the writes, and this order respects causality.
         CausalConvergent = "causal-convergent",
         // Source: Ahamad, Neiger, Burns, Kohli and Hutto, *Causal Memory* (1995).
-        /// If a session sees a write, it also sees every write on which that write depends. Sessions may see
-        /// concurrent writes in different orders.
+        /// If a session sees a write, it also sees every write on which that write depends.
+        /// Sessions may see concurrent writes in different orders.
         Causal = "causal",
         // Source: Terry et al., *Session Guarantees for Weakly Consistent Replicated Data* (1994).
-        /// All four session guarantees, each checked separately: `read-your-writes`, `monotonic-reads`,
-        /// `monotonic-writes` and `writes-follow-reads`.
+        /// All four session guarantees, each checked separately: `read-your-writes`,
+        /// `monotonic-reads`, `monotonic-writes` and `writes-follow-reads`.
         Session = "session",
         /// After a session writes a key, it never reads an older value of the key.
         ReadYourWrites = "read-your-writes",
@@ -37,22 +40,35 @@ choices! {
 }
 
 impl Level {
-    pub const GUARANTEES: [Level; 4] =
-        [Level::ReadYourWrites, Level::MonotonicReads, Level::MonotonicWrites, Level::WritesFollowReads];
+    pub const GUARANTEES: [Level; 4] = [
+        Level::ReadYourWrites,
+        Level::MonotonicReads,
+        Level::MonotonicWrites,
+        Level::WritesFollowReads,
+    ];
 
     pub fn parse(name: &str) -> Result<Level, String> {
         let key = format!("set `levels = [\"{name}\"]` in the `[check]` section");
         Level::from_name(name).ok_or_else(|| match name {
             "durability" => "durability is not a level: check it with --durability".to_owned(),
-            "convergence" => format!("a history does not contain the data of the nodes: {key} of a scenario"),
+            "convergence" => {
+                format!("a history does not contain the data of the nodes: {key} of a scenario")
+            }
             "linearizable-writes" => format!("only scenarios check linearizable-writes: {key}"),
-            _ => format!("unknown level `{name}`: {}", suggest_valid_names(&Self::NAMES, name)),
+            _ => format!(
+                "unknown level `{name}`: {}",
+                suggest_valid_names(&Self::NAMES, name)
+            ),
         })
     }
 
     /// True if every history that satisfies this level also satisfies `other`.
     pub fn implies_level(self, other: Level) -> bool {
-        self == other || self.list_next_weaker_levels().iter().any(|weaker| weaker.implies_level(other))
+        self == other
+            || self
+                .list_next_weaker_levels()
+                .iter()
+                .any(|weaker| weaker.implies_level(other))
     }
 
     const fn list_next_weaker_levels(self) -> &'static [Level] {
@@ -87,12 +103,21 @@ pub enum ConsistencyPromise {
 
 impl ConsistencyPromise {
     fn all() -> impl Iterator<Item = ConsistencyPromise> {
-        let others = [Self::LinearizableWrites, Self::Durability, Self::Convergence];
-        Level::ALL.into_iter().map(ConsistencyPromise::Level).chain(others)
+        let others = [
+            Self::LinearizableWrites,
+            Self::Durability,
+            Self::Convergence,
+        ];
+        Level::ALL
+            .into_iter()
+            .map(ConsistencyPromise::Level)
+            .chain(others)
     }
 
     pub fn names() -> Vec<&'static str> {
-        ConsistencyPromise::all().map(ConsistencyPromise::name).collect()
+        ConsistencyPromise::all()
+            .map(ConsistencyPromise::name)
+            .collect()
     }
 
     pub fn from_name(name: &str) -> Option<ConsistencyPromise> {
@@ -118,19 +143,24 @@ impl ConsistencyPromise {
     }
 
     pub const fn find_check_name(self) -> &'static str {
-        if let Self::Level(Level::Linearizable) = self { "linearizability" } else { self.name() }
+        if let Self::Level(Level::Linearizable) = self {
+            "linearizability"
+        } else {
+            self.name()
+        }
     }
 
     pub const fn doc(self) -> &'static str {
         match self {
             ConsistencyPromise::Level(level) => level.doc(),
             ConsistencyPromise::LinearizableWrites => {
-                "Writes are linearizable, and each read returns a value that was current at some instant before it returned. \
-                 Only scenarios can use this level, not `atropos check`."
+                "Writes are linearizable, and each read returns a value that was current at some \
+                 instant before it returned. Only scenarios can use this level, not `atropos \
+                 check`."
             }
             ConsistencyPromise::Durability => {
-                "No acknowledged write is lost, and no read returns a value of a rolled-back or failed write. \
-                 For a history file, use `atropos check --durability`."
+                "No acknowledged write is lost, and no read returns a value of a rolled-back or \
+                 failed write. For a history file, use `atropos check --durability`."
             }
             ConsistencyPromise::Convergence => {
                 "After clients stop, all available and connected replicas hold the same data. \
@@ -142,7 +172,10 @@ impl ConsistencyPromise {
     /// The list omits the linearizability check, because `run::CHECKS` already contains this check.
     pub fn list_checks() -> impl Iterator<Item = CheckSpec> {
         let others = Self::all().filter(|promise| *promise != Self::Level(Level::Linearizable));
-        others.map(|promise| CheckSpec { name: promise.find_check_name(), doc: promise.doc() })
+        others.map(|promise| CheckSpec {
+            name: promise.find_check_name(),
+            doc: promise.doc(),
+        })
     }
 }
 
@@ -154,8 +187,8 @@ choices! {
         Durability = "durability",
         /// Number of stale reads, and the largest staleness in time and in versions.
         Staleness = "staleness",
-        /// Longest time without a completed operation, without a completed write, and without a completed
-        /// read.
+        /// Longest time without a completed operation, without a completed write, and without a
+        /// completed read.
         Outage = "outage",
     }
 }
@@ -177,16 +210,25 @@ mod tests {
     fn levels_are_sorted_by_strength() {
         for (place, level) in Level::ALL.into_iter().enumerate() {
             assert!(Level::Linearizable.implies_level(level));
-            assert!(Level::ALL[place + 1..].iter().all(|weaker| !weaker.implies_level(level)));
+            assert!(
+                Level::ALL[place + 1..]
+                    .iter()
+                    .all(|weaker| !weaker.implies_level(level))
+            );
         }
         assert!(!Level::ReadYourWrites.implies_level(Level::MonotonicReads));
         assert!(Level::Causal.implies_level(Level::WritesFollowReads));
-        assert!(!Level::CausalConvergent.implies_level(Level::Causal), "neither implies the other");
+        assert!(
+            !Level::CausalConvergent.implies_level(Level::Causal),
+            "neither implies the other"
+        );
     }
 
     #[test]
     fn every_level_except_linearizable_adds_a_check() {
-        let checks: Vec<&str> = ConsistencyPromise::list_checks().map(|check| check.name).collect();
+        let checks: Vec<&str> = ConsistencyPromise::list_checks()
+            .map(|check| check.name)
+            .collect();
         assert_eq!(checks, ConsistencyPromise::names()[1..]);
         assert_eq!(ConsistencyPromise::from_name("linearizability"), None);
     }

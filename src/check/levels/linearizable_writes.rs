@@ -1,12 +1,14 @@
 //! Checks that writes are linearizable. Reads may be stale.
 //!
-//! ZooKeeper guarantees linearizable writes, and its replicas answer reads locally (Hunt, Konar, Junqueira
-//! and Reed, *ZooKeeper: Wait-free coordination for Internet-scale systems*, 2010, §2.3).
+//! ZooKeeper guarantees linearizable writes, and its replicas answer reads locally (Hunt, Konar,
+//! Junqueira and Reed, *ZooKeeper: Wait-free coordination for Internet-scale systems*, 2010, §2.3).
 //!
 //! The check moves the invocations of all reads to the beginning of the history, and then tests
-//! linearizability. A read may then return the current value or any older value, but no future value.
+//! linearizability. A read may then return the current value or any older value, but no future
+//! value.
 //!
-//! **Limits.** The check ignores the order of each session, although ZooKeeper guarantees this order.
+//! **Limits.** The check ignores the order of each session, although ZooKeeper guarantees this
+//! order.
 
 use crate::check::{CheckInput, ReportedOperation, Specification};
 use crate::history::{Completion, Event, History, HistoryError, HistoryOperation, Kind};
@@ -22,27 +24,50 @@ pub struct LinearizableWritesCheck {
 impl LinearizableWritesCheck {
     pub fn new(history: &History, specification: &Specification) -> Result<Self, HistoryError> {
         let operations = history.operations()?;
-        let is_read =
-            |operation: &&HistoryOperation| operation.f.is_read() && operation.outcome == Completion::Ok;
+        let is_read = |operation: &&HistoryOperation| {
+            operation.f.is_read() && operation.outcome == Completion::Ok
+        };
         let reads = || operations.iter().filter(is_read);
         let mut events = history.events.clone();
         // The moved reads are all open at the same time, so each read needs its own process.
-        let first = events.iter().map(|event| event.process).max().map_or(0, |last| last + 1);
+        let first = events
+            .iter()
+            .map(|event| event.process)
+            .max()
+            .map_or(0, |last| last + 1);
         for (process, read) in (first..).zip(reads()) {
-            [read.invoked].into_iter().chain(read.returned).for_each(|at| events[at].process = process);
+            [read.invoked]
+                .into_iter()
+                .chain(read.returned)
+                .for_each(|at| events[at].process = process);
         }
         let is_moved = |event: &Event| event.kind == Kind::Invoke && event.process >= first;
         let others = (0..events.len()).filter(|&at| !is_moved(&events[at]));
         let original: Vec<usize> = reads().map(|read| read.invoked).chain(others).collect();
         let moved = History::new(original.iter().map(|&at| events[at].clone()).collect());
-        Ok(LinearizableWritesCheck { case: specification.case(&moved, moved.operations()?)?, original })
+        Ok(LinearizableWritesCheck {
+            case: specification.case(&moved, moved.operations()?)?,
+            original,
+        })
     }
 
     /// The result refers to the events of `history` instead of the events of `case`.
-    pub fn find_original_operation(&self, first: &ReportedOperation, history: &History) -> ReportedOperation {
+    pub fn find_original_operation(
+        &self,
+        first: &ReportedOperation,
+        history: &History,
+    ) -> ReportedOperation {
         let index = self.original[first.index];
-        let (process, place) = (history.events[index].process, history.file_positions().locate_event(index));
-        ReportedOperation { index, process, place, ..first.clone() }
+        let (process, place) = (
+            history.events[index].process,
+            history.file_positions().locate_event(index),
+        );
+        ReportedOperation {
+            index,
+            process,
+            place,
+            ..first.clone()
+        }
     }
 }
 
@@ -59,11 +84,15 @@ mod tests {
     use crate::history::{Function, Value};
 
     fn check_linearizable_writes(text: &str) -> (Verdict, Option<u64>) {
-        let (history, specification) =
-            (parse_history(text), Specification::new(ModelName::CasRegister, Value::Nil));
+        let (history, specification) = (
+            parse_history(text),
+            Specification::new(ModelName::CasRegister, Value::Nil),
+        );
         let writes = LinearizableWritesCheck::new(&history, &specification).unwrap();
         let report = judge(&writes.case, &mut Budget::UNLIMITED.clone());
-        let first = report.first_impossible.map(|first| writes.find_original_operation(&first, &history));
+        let first = report
+            .first_impossible
+            .map(|first| writes.find_original_operation(&first, &history));
         if let Some(first) = &first {
             assert_eq!(history.events[first.index].process, first.process);
         }
@@ -73,19 +102,31 @@ mod tests {
     #[test]
     fn linearizable_writes_allow_stale_reads() {
         let valid = (Verdict::Valid, None);
-        assert_eq!(check_linearizable_writes("0: wx1@0-1 wx2@2-3 | 1: rx1@4-5"), valid);
+        assert_eq!(
+            check_linearizable_writes("0: wx1@0-1 wx2@2-3 | 1: rx1@4-5"),
+            valid
+        );
         assert_eq!(
             check_linearizable_writes("0: wx1@0-1 wx2@2-3 | 1: rx2@4-5 rx1@6-7 rxnil@8-9"),
             valid,
             "in any order"
         );
-        assert_eq!(check_linearizable_writes("0: wx1@0-9 | 1: rx1@4-5 rxnil@6-7"), valid);
+        assert_eq!(
+            check_linearizable_writes("0: wx1@0-9 | 1: rx1@4-5 rxnil@6-7"),
+            valid
+        );
     }
 
     #[test]
     fn reads_of_future_or_failed_writes_are_invalid() {
-        assert_eq!(check_linearizable_writes("0: wx1@4-5 | 1: rx1@0-1"), (Verdict::Invalid, Some(1)));
-        assert_eq!(check_linearizable_writes("0: wx1@0-1 | 1: rx2@2-3"), (Verdict::Invalid, Some(1)));
+        assert_eq!(
+            check_linearizable_writes("0: wx1@4-5 | 1: rx1@0-1"),
+            (Verdict::Invalid, Some(1))
+        );
+        assert_eq!(
+            check_linearizable_writes("0: wx1@0-1 | 1: rx2@2-3"),
+            (Verdict::Invalid, Some(1))
+        );
         assert_eq!(
             check_linearizable_writes("0: wx1@0-1 cx2,3!@2-3 | 1: rx3@4-5"),
             (Verdict::Invalid, Some(1))
@@ -94,7 +135,10 @@ mod tests {
 
     #[test]
     fn compare_and_set_of_an_old_value_is_invalid() {
-        assert_eq!(check_linearizable_writes("0: wx1@0-1 wx2@2-3 | 1: cx2,3@4-5"), (Verdict::Valid, None));
+        assert_eq!(
+            check_linearizable_writes("0: wx1@0-1 wx2@2-3 | 1: cx2,3@4-5"),
+            (Verdict::Valid, None)
+        );
         assert_eq!(
             check_linearizable_writes("0: wx1@0-1 wx2@2-3 | 1: cx1,3@4-5"),
             (Verdict::Invalid, Some(1))
@@ -121,14 +165,22 @@ mod tests {
         since: usize,
         reads: &[(Value, usize)],
     ) -> bool {
-        let unexplained = reads.iter().filter(|(value, returned)| value != state || *returned < since);
+        let unexplained = reads
+            .iter()
+            .filter(|(value, returned)| value != state || *returned < since);
         let unexplained: Vec<_> = unexplained.cloned().collect();
         if left.iter().all(|change| change.returned.is_none()) && unexplained.is_empty() {
             return true;
         }
-        let first_return = left.iter().filter_map(|change| change.returned).min().unwrap_or(usize::MAX);
+        let first_return = left
+            .iter()
+            .filter_map(|change| change.returned)
+            .min()
+            .unwrap_or(usize::MAX);
         (0..left.len()).any(|at| {
-            let RegisterWrite { from, to, invoked, .. } = &left[at];
+            let RegisterWrite {
+                from, to, invoked, ..
+            } = &left[at];
             let rest = [&left[..at], &left[at + 1..]].concat();
             *invoked < first_return
                 && from.as_ref().is_none_or(|from| from == state)
@@ -139,7 +191,9 @@ mod tests {
     fn has_linearizable_writes(small: &SmallHistory) -> bool {
         let (mut changes, mut reads) = (Vec::new(), Vec::new());
         for operation in small.history.operations().unwrap() {
-            let returned = operation.returned.filter(|_| operation.outcome == Completion::Ok);
+            let returned = operation
+                .returned
+                .filter(|_| operation.outcome == Completion::Ok);
             let (from, to) = match (&operation.f, operation.input.as_pair()) {
                 _ if operation.outcome == Completion::Fail => continue,
                 (Function::Read, _) => {
@@ -149,7 +203,12 @@ mod tests {
                 (Function::Cas, Some((old, new))) => (Some(old.clone()), new.clone()),
                 _ => (None, operation.input.clone()),
             };
-            changes.push(RegisterWrite { from, to, invoked: operation.invoked, returned });
+            changes.push(RegisterWrite {
+                from,
+                to,
+                invoked: operation.invoked,
+                returned,
+            });
         }
         has_legal_order(&changes, &small.specification.initial, 0, &reads)
     }
@@ -160,8 +219,13 @@ mod tests {
     impl Arbitrary for HistoryWithStaleReads {
         fn arbitrary(g: &mut Gen) -> Self {
             let (unique, noise) = (bool::arbitrary(g), 2 + u64::arbitrary(g) % 6);
-            let mut small = HistoryGenerator { model: ModelName::CasRegister, operations: 9, unique, noise }
-                .generate_history(g);
+            let mut small = HistoryGenerator {
+                model: ModelName::CasRegister,
+                operations: 9,
+                unique,
+                noise,
+            }
+            .generate_history(g);
             small.specification.nil_reads = NilReads::Absent;
             let mut written = vec![small.specification.initial.clone()];
             for event in &mut small.history.events {
@@ -183,19 +247,37 @@ mod tests {
         thread_local!(static SEEN: Cell<[u64; 3]> = const { Cell::new([0; 3]) });
         fn verdict_matches_definition(HistoryWithStaleReads(small): HistoryWithStaleReads) -> bool {
             let operations = small.history.operations().unwrap();
-            let writes = LinearizableWritesCheck::new(&small.history, &small.specification).unwrap();
-            let is_valid =
-                |case: &CheckInput| judge(case, &mut Budget::UNLIMITED.clone()).verdict == Verdict::Valid;
+            let writes =
+                LinearizableWritesCheck::new(&small.history, &small.specification).unwrap();
+            let is_valid = |case: &CheckInput| {
+                judge(case, &mut Budget::UNLIMITED.clone()).verdict == Verdict::Valid
+            };
             let has_writes = is_valid(&writes.case);
-            let is_linearizable = is_valid(&small.specification.case(&small.history, operations).unwrap());
+            let is_linearizable = is_valid(
+                &small
+                    .specification
+                    .case(&small.history, operations)
+                    .unwrap(),
+            );
             let mut seen = SEEN.get();
-            seen[if is_linearizable { 0 } else { 2 - usize::from(has_writes) }] += 1;
+            seen[if is_linearizable {
+                0
+            } else {
+                2 - usize::from(has_writes)
+            }] += 1;
             SEEN.set(seen);
             has_writes == has_linearizable_writes(&small) && (has_writes || !is_linearizable)
         }
-        run_quickcheck_property(3_000, verdict_matches_definition as fn(HistoryWithStaleReads) -> bool);
+        run_quickcheck_property(
+            3_000,
+            verdict_matches_definition as fn(HistoryWithStaleReads) -> bool,
+        );
         let [linearizable, only_writes, others] = SEEN.get();
-        let seen = format!("{linearizable} linearizable, {only_writes} only writes, {others} others");
-        assert!(linearizable > 100 && only_writes > 100 && others > 100, "{seen}");
+        let seen =
+            format!("{linearizable} linearizable, {only_writes} only writes, {others} others");
+        assert!(
+            linearizable > 100 && only_writes > 100 && others > 100,
+            "{seen}"
+        );
     }
 }

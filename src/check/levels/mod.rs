@@ -1,4 +1,5 @@
-//! Checks consistency levels weaker than linearizability. Measures durability, staleness and outages.
+//! Checks consistency levels weaker than linearizability. Measures durability, staleness and
+//! outages.
 //!
 //! An arrow leads from each [`Level`] to the levels that it implies:
 //!
@@ -60,25 +61,53 @@ pub struct LevelViolation {
 
 impl LevelResult {
     fn new_valid(level: Level) -> Self {
-        let (verdict, algorithm, examples) = (Verdict::Valid, level.describe_algorithm(), Vec::new());
-        LevelResult { level, verdict, algorithm, violations: 0, examples, note: None }
+        let (verdict, algorithm, examples) =
+            (Verdict::Valid, level.describe_algorithm(), Vec::new());
+        LevelResult {
+            level,
+            verdict,
+            algorithm,
+            violations: 0,
+            examples,
+            note: None,
+        }
     }
 
     fn new_unknown(level: Level, note: impl Into<String>) -> Self {
-        LevelResult { verdict: Verdict::Unknown, note: Some(note.into()), ..Self::new_valid(level) }
+        LevelResult {
+            verdict: Verdict::Unknown,
+            note: Some(note.into()),
+            ..Self::new_valid(level)
+        }
     }
 
     fn new_invalid(level: Level, violations: u64, examples: Vec<LevelViolation>) -> Self {
-        LevelResult { verdict: Verdict::Invalid, violations, examples, ..Self::new_valid(level) }
+        LevelResult {
+            verdict: Verdict::Invalid,
+            violations,
+            examples,
+            ..Self::new_valid(level)
+        }
     }
 
     pub fn from_linearizability_report(report: &Report) -> LevelResult {
         let (level, note) = (Level::Linearizable, report.note.as_deref());
-        let stories = report.first_impossible.iter().map(|first| format!("no legal order explains {first}"));
-        let examples = stories.map(|story| LevelViolation { story, operations: Vec::new() });
+        let stories = report
+            .first_impossible
+            .iter()
+            .map(|first| format!("no legal order explains {first}"));
+        let examples = stories.map(|story| LevelViolation {
+            story,
+            operations: Vec::new(),
+        });
         match report.verdict {
-            Verdict::Valid => Self { note: report.note.clone(), ..Self::new_valid(level) },
-            Verdict::Unknown => Self::new_unknown(level, note.unwrap_or("the search stopped early")),
+            Verdict::Valid => Self {
+                note: report.note.clone(),
+                ..Self::new_valid(level)
+            },
+            Verdict::Unknown => {
+                Self::new_unknown(level, note.unwrap_or("the search stopped early"))
+            }
             Verdict::Invalid => Self::new_invalid(level, 1, examples.collect()),
         }
     }
@@ -89,7 +118,9 @@ fn require_ascending_event_times(history: &History, hint: &str) -> Result<(), St
     let mut previous = SimTime::ZERO;
     for (index, event) in history.events.iter().enumerate() {
         let place = || history.file_positions().locate_event(index);
-        let time = event.time.ok_or_else(|| format!("the event in {} has no time", place()))?;
+        let time = event
+            .time
+            .ok_or_else(|| format!("the event in {} has no time", place()))?;
         if time < previous {
             return Err(format!("the times go backwards in {}{hint}", place()));
         }
@@ -106,8 +137,13 @@ pub struct ConsistencyReport {
 
 impl ConsistencyReport {
     pub fn new_with_unknown_verdicts(why: &str) -> Self {
-        let result = |level| LevelResult { algorithm: "none", ..LevelResult::new_unknown(level, why) };
-        ConsistencyReport { results: Level::ALL.map(result).into() }
+        let result = |level| LevelResult {
+            algorithm: "none",
+            ..LevelResult::new_unknown(level, why)
+        };
+        ConsistencyReport {
+            results: Level::ALL.map(result).into(),
+        }
     }
 
     pub fn level_result(&self, level: Level) -> &LevelResult {
@@ -118,10 +154,15 @@ impl ConsistencyReport {
         &self.results
     }
 
-    /// If a level is satisfied, so are all weaker levels. If a level is violated, so are all stronger levels.
+    /// If a level is satisfied, so are all weaker levels. If a level is violated, so are all
+    /// stronger levels.
     pub fn add_level_result(&mut self, result: LevelResult) {
         let (level, verdict) = (result.level, result.verdict);
-        for other in self.results.iter_mut().filter(|other| other.verdict == Verdict::Unknown) {
+        for other in self
+            .results
+            .iter_mut()
+            .filter(|other| other.verdict == Verdict::Unknown)
+        {
             let (follows, cause) = match verdict {
                 Verdict::Valid => (level.implies_level(other.level), ""),
                 Verdict::Invalid => (other.level.implies_level(level), "the violation of "),
@@ -129,7 +170,12 @@ impl ConsistencyReport {
             };
             if follows && other.level != level {
                 let (level, note) = (other.level, Some(format!("implied by {cause}{level}")));
-                *other = LevelResult { level, algorithm: "implied", note, ..result.clone() };
+                *other = LevelResult {
+                    level,
+                    algorithm: "implied",
+                    note,
+                    ..result.clone()
+                };
             }
         }
         let known = &mut self.results[level as usize];
@@ -138,21 +184,35 @@ impl ConsistencyReport {
         }
         let is_valid = |level: &Level| self.level_result(*level).verdict == Verdict::Valid;
         if Level::GUARANTEES.iter().all(is_valid) && !is_valid(&Level::Session) {
-            let valid = LevelResult { algorithm: "implied", ..LevelResult::new_valid(Level::Session) };
+            let valid = LevelResult {
+                algorithm: "implied",
+                ..LevelResult::new_valid(Level::Session)
+            };
             self.results[Level::Session as usize] = valid;
         }
     }
 
     /// Returns the satisfied levels that no other satisfied level implies.
     pub fn strongest(&self) -> Vec<Level> {
-        let valid = || self.results.iter().filter(|r| r.verdict == Verdict::Valid).map(|result| result.level);
-        let is_implied = |level: Level| valid().any(|other| other != level && other.implies_level(level));
+        let valid = || {
+            self.results
+                .iter()
+                .filter(|r| r.verdict == Verdict::Valid)
+                .map(|result| result.level)
+        };
+        let is_implied =
+            |level: Level| valid().any(|other| other != level && other.implies_level(level));
         valid().filter(|level| !is_implied(*level)).collect()
     }
 
     /// Returns the weakest violated level, or otherwise the weakest level with an unknown verdict.
     pub fn find_weakest_unsatisfied_level(&self) -> Option<&LevelResult> {
-        let weakest = |verdict| self.results.iter().rev().find(move |result| result.verdict == verdict);
+        let weakest = |verdict| {
+            self.results
+                .iter()
+                .rev()
+                .find(move |result| result.verdict == verdict)
+        };
         weakest(Verdict::Invalid).or_else(|| weakest(Verdict::Unknown))
     }
 }

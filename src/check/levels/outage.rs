@@ -11,13 +11,15 @@ use crate::history::{Event, History, Kind};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Outage {
     pub total: SimDuration,
-    /// `writes` is `None` if clients request no writes, and `reads` is `None` if clients request no reads.
+    /// `writes` is `None` if clients request no writes, and `reads` is `None` if clients request no
+    /// reads.
     pub writes: Option<SimDuration>,
     pub reads: Option<SimDuration>,
 }
 
 impl Outage {
-    /// The clients stop sending requests at `end`. Returns an error if no operation succeeded before `end`.
+    /// The clients stop sending requests at `end`. Returns an error if no operation succeeded
+    /// before `end`.
     pub fn of(history: &History, end: SimTime) -> Result<Self, String> {
         require_ascending_event_times(history, "")?;
         let is_success = |event: &&Event| event.kind == Kind::Ok && event.time <= Some(end);
@@ -25,13 +27,27 @@ impl Outage {
         let first = successes().next().ok_or("no operation completed")?.time;
         let longest_span = |is_selected: fn(&Event) -> bool| {
             let is_requested = |event: &Event| event.kind == Kind::Invoke && is_selected(event);
-            let selected = successes().filter(|event| is_selected(event)).map(|event| event.time);
-            let times: Vec<SimTime> = [first].into_iter().chain(selected).flatten().chain([end]).collect();
+            let selected = successes()
+                .filter(|event| is_selected(event))
+                .map(|event| event.time);
+            let times: Vec<SimTime> = [first]
+                .into_iter()
+                .chain(selected)
+                .flatten()
+                .chain([end])
+                .collect();
             let longest = times.windows(2).map(|span| span[1].since(span[0])).max();
             longest.filter(|_| history.events.iter().any(is_requested))
         };
-        let [writes, reads] = [longest_span(|e| !e.f.is_read()), longest_span(|e| e.f.is_read())];
-        Ok(Outage { total: longest_span(|_| true).unwrap_or_default(), writes, reads })
+        let [writes, reads] = [
+            longest_span(|e| !e.f.is_read()),
+            longest_span(|e| e.f.is_read()),
+        ];
+        Ok(Outage {
+            total: longest_span(|_| true).unwrap_or_default(),
+            writes,
+            reads,
+        })
     }
 }
 
@@ -49,9 +65,20 @@ mod tests {
 
     #[test]
     fn success_of_any_client_ends_an_outage() {
-        assert_eq!(measure_outage("0: wx1@5-10 rx1@11-12 | 1: wx2@6-40", 40), Ok([28, 30, 28].map(Some)));
-        assert_eq!(measure_outage("0: wx1@5-10 rx1@90-95", 100), Ok([85, 90, 85].map(Some)), "up to the end");
-        assert_eq!(measure_outage("0: wx1@5-10", 100), Ok([Some(90), Some(90), None]), "no reads");
+        assert_eq!(
+            measure_outage("0: wx1@5-10 rx1@11-12 | 1: wx2@6-40", 40),
+            Ok([28, 30, 28].map(Some))
+        );
+        assert_eq!(
+            measure_outage("0: wx1@5-10 rx1@90-95", 100),
+            Ok([85, 90, 85].map(Some)),
+            "up to the end"
+        );
+        assert_eq!(
+            measure_outage("0: wx1@5-10", 100),
+            Ok([Some(90), Some(90), None]),
+            "no reads"
+        );
         assert_eq!(
             measure_outage("0: rxnil@5-10 rxnil@11-30", 30),
             Ok([Some(20), None, Some(20)]),
@@ -63,12 +90,18 @@ mod tests {
     fn only_successful_operations_end_an_outage() {
         let text = "0: wx1@1-10 wx2!@15-40 | 1: rx1@2-12 wx3?@20-50 | 2: rx1@15-60";
         assert_eq!(measure_outage(text, 60), Ok([48, 50, 48].map(Some)));
-        assert_eq!(measure_outage("0: wx1?@1-10 | 1: rxnil@2-12 rxnil@13-20", 22), Ok([8, 10, 8].map(Some)));
+        assert_eq!(
+            measure_outage("0: wx1?@1-10 | 1: rxnil@2-12 rxnil@13-20", 22),
+            Ok([8, 10, 8].map(Some))
+        );
     }
 
     #[test]
     fn outages_lie_between_the_first_success_and_the_end() {
-        assert_eq!(measure_outage("0: wx1@5-900 wx2@901-910", 920), Ok([Some(10), Some(10), None]));
+        assert_eq!(
+            measure_outage("0: wx1@5-900 wx2@901-910", 920),
+            Ok([Some(10), Some(10), None])
+        );
         assert_eq!(
             measure_outage("0: wx1@5-10 wx2@15-80", 20),
             Ok([Some(10), Some(10), None]),
@@ -82,7 +115,10 @@ mod tests {
             measure_outage("0: wx1?@5-10 | 1: wx2!@5-10", 20),
             Err("no operation completed".to_owned())
         );
-        assert_eq!(measure_outage("0: wx1@5-30", 20), Err("no operation completed".to_owned()));
+        assert_eq!(
+            measure_outage("0: wx1@5-30", 20),
+            Err("no operation completed".to_owned())
+        );
         let mut timeless = parse_history("0: wx1@5-10");
         timeless.events[1].time = None;
         let error = Outage::of(&timeless, SimTime::from_ns(20)).unwrap_err();
@@ -92,14 +128,25 @@ mod tests {
         assert!(error.starts_with("the times go backwards in"), "{error}");
     }
 
-    fn find_max_service_outage(history: &History, end: u64, is_selected: fn(&Event) -> bool) -> Option<u64> {
-        let is_ok = |event: &&Event| event.kind == Kind::Ok && event.time <= Some(SimTime::from_ns(end));
+    fn find_max_service_outage(
+        history: &History,
+        end: u64,
+        is_selected: fn(&Event) -> bool,
+    ) -> Option<u64> {
+        let is_ok =
+            |event: &&Event| event.kind == Kind::Ok && event.time <= Some(SimTime::from_ns(end));
         let successes = || history.events.iter().filter(is_ok);
         let first = successes().filter_map(|event| event.time).min()?.as_ns();
-        let succeeds =
-            |at: u64| successes().any(|event| is_selected(event) && event.time == Some(SimTime::from_ns(at)));
+        let succeeds = |at: u64| {
+            successes().any(|event| is_selected(event) && event.time == Some(SimTime::from_ns(at)))
+        };
         let is_span = |from: u64, to: u64| (from + 1..to).all(|at| !succeeds(at));
-        let longest = |from: u64| (from..=end).take_while(|&to| is_span(from, to)).last().map(|to| to - from);
+        let longest = |from: u64| {
+            (from..=end)
+                .take_while(|&to| is_span(from, to))
+                .last()
+                .map(|to| to - from)
+        };
         (first..=end).filter_map(longest).max()
     }
 
@@ -111,20 +158,31 @@ mod tests {
             let invoked = now[process] + 1 + u64::from(number % 4) * 3;
             let returned = invoked + 1 + u64::from(number / 4 % 8);
             now[process] = returned;
-            let operation = if number / 32 % 2 == 0 { format!("wx{i}") } else { "rxnil".to_owned() };
+            let operation = if number / 32 % 2 == 0 {
+                format!("wx{i}")
+            } else {
+                "rxnil".to_owned()
+            };
             let outcome = ["", "", "!", "?"][usize::from(number / 64)];
             words[process] += &format!(" {operation}{outcome}@{invoked}-{returned}");
         }
-        let text = [0, 1, 2].map(|process| format!("{process}:{}", words[process])).join(" | ");
+        let text = [0, 1, 2]
+            .map(|process| format!("{process}:{}", words[process]))
+            .join(" | ");
         let last = now.into_iter().max().unwrap_or(0);
-        (parse_history(&text), last * 3 / 4 + u64::from(numbers.first().map_or(0, |n| n % 9)))
+        (
+            parse_history(&text),
+            last * 3 / 4 + u64::from(numbers.first().map_or(0, |n| n % 9)),
+        )
     }
 
     #[test]
     fn longest_service_outage_is_found() {
         thread_local!(static SEEN: Cell<[u32; 4]> = const { Cell::new([0; 4]) });
         fn longest_outage_matches_brute_force(numbers: Vec<u8>) -> bool {
-            let count = numbers.first().map_or(0, |number| 1 + usize::from(number % 24));
+            let count = numbers
+                .first()
+                .map_or(0, |number| 1 + usize::from(number % 24));
             let numbers: Vec<u8> = numbers.into_iter().take(count).collect();
             let (history, end) = history_from_bytes(&numbers);
             let mut seen = SEEN.get();
@@ -155,7 +213,14 @@ mod tests {
             SEEN.set(seen);
             agrees_with_brute_force
         }
-        run_quickcheck_property(500, longest_outage_matches_brute_force as fn(Vec<u8>) -> bool);
-        assert!(SEEN.get().iter().all(|&times| times >= 5), "{:?}", SEEN.get());
+        run_quickcheck_property(
+            500,
+            longest_outage_matches_brute_force as fn(Vec<u8>) -> bool,
+        );
+        assert!(
+            SEEN.get().iter().all(|&times| times >= 5),
+            "{:?}",
+            SEEN.get()
+        );
     }
 }

@@ -1,22 +1,26 @@
-//! Counts the lost writes and dirty reads that a history proves, also if later writes hide a rollback.
+//! Counts the lost writes and dirty reads that a history proves, also if later writes hide a
+//! rollback.
 //!
-//! A version is *newer* than another if its write began after the other was confirmed. A read or successful
-//! compare-and-set is a *witness* against every version that was confirmed before the witness began, and is
-//! newer than all versions that *survive* the witness. The version that the witness returns survives. An earlier
-//! version also survives if a client still sees it afterwards, or sees a successor by compare-and-set.
+//! A version is *newer* than another if its write began after the other was confirmed. A read or
+//! successful compare-and-set is a *witness* against every version that was confirmed before the
+//! witness began, and is newer than all versions that *survive* the witness. The version that the
+//! witness returns survives. An earlier version also survives if a client still sees it afterwards,
+//! or sees a successor by compare-and-set.
 //!
 //! ```text
 //! write 1, write 2, read 1, write 3, read 3    2 is lost, although the last read is correct
 //! write 1, write 2, read 1, read 2             nothing is lost: the read of 1 was stale
 //! ```
 //!
-//! **Assumptions.** No history distinguishes a rollback from a stale read that a write follows. Reads therefore
-//! count as current, unless the history contains a read that was certainly stale, as in the second line. In such
-//! a history, the only witnesses are compare-and-sets, and reads that began after the last write of any key began.
-//! If two primaries accept writes, the branch that clients saw last counts as the survivor.
+//! **Assumptions.** No history distinguishes a rollback from a stale read that a write follows.
+//! Reads therefore count as current, unless the history contains a read that was certainly stale,
+//! as in the second line. In such a history, the only witnesses are compare-and-sets, and reads
+//! that began after the last write of any key began. If two primaries accept writes, the branch
+//! that clients saw last counts as the survivor.
 //!
-//! **Limits.** The counts are lower bounds. A rollback leaves no trace if a write is the next operation on the
-//! key. An element of a set cannot be overwritten, so the last read of a set or counter decides.
+//! **Limits.** The counts are lower bounds. A rollback leaves no trace if a write is the next
+//! operation on the key. An element of a set cannot be overwritten, so the last read of a set or
+//! counter decides.
 //!
 //! **Cost:** O(n log n) for `n` operations.
 
@@ -46,29 +50,55 @@ pub struct ProvenLosses {
 }
 
 impl ProvenLosses {
-    /// The model must be a register, a set or a counter. Each value that a register returns must be written
-    /// only once.
-    pub fn of(operations: &[HistoryOperation], spec: &Specification) -> Result<ProvenLosses, String> {
+    /// The model must be a register, a set or a counter. Each value that a register returns must be
+    /// written only once.
+    pub fn of(
+        operations: &[HistoryOperation],
+        spec: &Specification,
+    ) -> Result<ProvenLosses, String> {
         if matches!(spec.model, ModelName::Set | ModelName::Counter) {
-            let Durability { acknowledged, lost, dirty, .. } = Durability::of(operations, spec)?;
-            return Ok(ProvenLosses { acknowledged, lost, dirty_reads: dirty });
+            let Durability {
+                acknowledged,
+                lost,
+                dirty,
+                ..
+            } = Durability::of(operations, spec)?;
+            return Ok(ProvenLosses {
+                acknowledged,
+                lost,
+                dirty_reads: dirty,
+            });
         }
 
-        let operations = HistoryOperations { all: operations, names: SourceMap::EMPTY };
+        let operations = HistoryOperations {
+            all: operations,
+            names: SourceMap::EMPTY,
+        };
         Ok(Proof::of_registers(operations, spec)?.losses)
     }
 }
 
 impl Durability {
-    /// Like [`Durability::measure_durability`], but `lost`, `dirty` and the verdict follow [`ProvenLosses`].
-    pub fn from_proven_losses(case: &CheckInput, spec: &Specification) -> Result<Durability, String> {
+    /// Like [`Durability::measure_durability`], but `lost`, `dirty` and the verdict follow
+    /// [`ProvenLosses`].
+    pub fn from_proven_losses(
+        case: &CheckInput,
+        spec: &Specification,
+    ) -> Result<Durability, String> {
         let mut found = Durability::measure_durability(case, spec)?;
         if matches!(spec.model, ModelName::Set | ModelName::Counter) {
             return Ok(found);
         }
 
-        let operations = HistoryOperations { all: &case.operations, names: &case.origin };
-        let Proof { losses, examples, has_stale_reads } = Proof::of_registers(operations, spec)?;
+        let operations = HistoryOperations {
+            all: &case.operations,
+            names: &case.origin,
+        };
+        let Proof {
+            losses,
+            examples,
+            has_stale_reads,
+        } = Proof::of_registers(operations, spec)?;
         if losses.lost == found.lost && losses.dirty_reads == found.dirty {
             return Ok(found);
         }
@@ -76,11 +106,14 @@ impl Durability {
         let is_about_unexpected_read = |example: &LevelViolation| example.operations.len() == 1;
         found.examples.retain(is_about_unexpected_read);
         found.examples.splice(0..0, examples);
-        found.unread.retain(|write| losses.lost.binary_search(write).is_err());
+        found
+            .unread
+            .retain(|write| losses.lost.binary_search(write).is_err());
         found.lost = losses.lost;
         found.dirty = losses.dirty_reads;
 
-        let note = if found.lost.is_empty() && found.dirty.is_empty() && found.unexpected.is_empty() {
+        let note = if found.lost.is_empty() && found.dirty.is_empty() && found.unexpected.is_empty()
+        {
             found.verdict = Verdict::Unknown;
             "a last read misses a write, but may be stale: read all keys after the last write"
         } else if has_stale_reads {
@@ -103,30 +136,52 @@ struct Proof {
 }
 
 impl Proof {
-    fn of_registers(operations: HistoryOperations<'_>, spec: &Specification) -> Result<Proof, String> {
+    fn of_registers(
+        operations: HistoryOperations<'_>,
+        spec: &Specification,
+    ) -> Result<Proof, String> {
         let accesses = KeyAccesses::new(operations, spec)?;
         let timelines = Timelines::new(&accesses).each;
-        let registers: Vec<Register<'_>> =
-            timelines.iter().map(|timeline| Register::new(timeline, operations)).collect();
+        let registers: Vec<Register<'_>> = timelines
+            .iter()
+            .map(|timeline| Register::new(timeline, operations))
+            .collect();
 
         let has_stale_reads = registers.iter().any(Register::has_stale_read);
-        let writes = operations.all.iter().filter(|operation| !operation.f.is_read());
+        let writes = operations
+            .all
+            .iter()
+            .filter(|operation| !operation.f.is_read());
         let last_write = writes.map(find_invocation_time).max().unwrap_or(0);
         let is_witness = |read: &TimedRead| {
-            !has_stale_reads || read.invoked > last_write || operations[read.operation].f == Function::Cas
+            !has_stale_reads
+                || read.invoked > last_write
+                || operations[read.operation].f == Function::Cas
         };
 
-        let mut proof = Proof { has_stale_reads, ..Proof::default() };
+        let mut proof = Proof {
+            has_stale_reads,
+            ..Proof::default()
+        };
         for register in &registers {
-            proof.add_rollbacks(register.timeline, &register.find_witnesses(is_witness), operations);
+            proof.add_rollbacks(
+                register.timeline,
+                &register.find_witnesses(is_witness),
+                operations,
+            );
         }
-        let failed_reads = accesses.thin_air_reads.iter().filter(|read| read.failed_write != NONE);
+        let failed_reads = accesses
+            .thin_air_reads
+            .iter()
+            .filter(|read| read.failed_write != NONE);
         for (count, read) in failed_reads.enumerate() {
             proof.losses.dirty_reads.push(read.operation as usize);
             if count < EXAMPLES {
-                proof.add_example(operations, [read.failed_write, read.operation], |[write, read]| {
-                    format!("{write}, failed, but {read}, returned its value")
-                });
+                proof.add_example(
+                    operations,
+                    [read.failed_write, read.operation],
+                    |[write, read]| format!("{write}, failed, but {read}, returned its value"),
+                );
             }
         }
 
@@ -151,18 +206,32 @@ impl Proof {
             let Some(witness) = *witness else { continue };
             self.losses.lost.push(version.operation as usize);
             if self.losses.lost.len() <= EXAMPLES {
-                self.add_example(operations, [version.operation, witness], |[write, witness]| {
-                    format!("{write}, was acknowledged and is lost: {witness}, saw an older value")
-                });
+                self.add_example(
+                    operations,
+                    [version.operation, witness],
+                    |[write, witness]| {
+                        format!(
+                            "{write}, was acknowledged and is lost: {witness}, saw an older value"
+                        )
+                    },
+                );
             }
         }
 
-        for read in timeline.reads.iter().filter(|read| operations[read.operation].f.is_read()) {
-            let Some(witness) = witnesses[read.version as usize] else { continue };
+        for read in timeline
+            .reads
+            .iter()
+            .filter(|read| operations[read.operation].f.is_read())
+        {
+            let Some(witness) = witnesses[read.version as usize] else {
+                continue;
+            };
             self.losses.dirty_reads.push(read.operation as usize);
             if self.losses.dirty_reads.len() <= EXAMPLES {
                 self.add_example(operations, [read.operation, witness], |[read, witness]| {
-                    format!("{read}, saw a value that was rolled back: {witness}, saw an older value")
+                    format!(
+                        "{read}, saw a value that was rolled back: {witness}, saw an older value"
+                    )
                 });
             }
         }
@@ -188,8 +257,8 @@ struct Register<'t> {
     by_confirmation: Vec<usize>,
 }
 
-/// The latest start and the latest end among the reads of a version and of its successors by compare-and-set.
-/// Both are 0 without such a read.
+/// The latest start and the latest end among the reads of a version and of its successors by
+/// compare-and-set. Both are 0 without such a read.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 struct LastSeen {
     invoked: EventTime,
@@ -210,11 +279,17 @@ impl<'t> Register<'t> {
         raise_times_of_predecessors(&mut invoked, &predecessors);
         raise_times_of_predecessors(&mut returned, &predecessors);
         let times = invoked.into_iter().zip(returned);
-        let last_seen = times.map(|(invoked, returned)| LastSeen { invoked, returned }).collect();
+        let last_seen = times
+            .map(|(invoked, returned)| LastSeen { invoked, returned })
+            .collect();
 
         let mut by_confirmation: Vec<usize> = (0..timeline.versions.len()).collect();
         by_confirmation.sort_by_key(|&version| timeline.versions[version].confirmed);
-        Register { timeline, last_seen, by_confirmation }
+        Register {
+            timeline,
+            last_seen,
+            by_confirmation,
+        }
     }
 
     /// A read is certainly stale if it misses a newer version, which a later operation sees.
@@ -223,11 +298,14 @@ impl<'t> Register<'t> {
         let mut times: Vec<EventTime> = self.last_seen.iter().map(|seen| seen.invoked).collect();
         times.sort_unstable();
 
-        // Contains the start of each confirmed write, at the rank of the time at which it was last seen.
+        // Contains the start of each confirmed write, at the rank of the time at which it was last
+        // seen.
         let mut newest = FenwickTree::new(times.len(), 0, EventTime::max);
         let mut unconfirmed = self.by_confirmation.iter().copied().peekable();
         for read in reads {
-            while let Some(version) = unconfirmed.next_if(|&next| versions[next].confirmed < read.invoked) {
+            while let Some(version) =
+                unconfirmed.next_if(|&next| versions[next].confirmed < read.invoked)
+            {
                 let rank = times.partition_point(|&time| time < self.last_seen[version].invoked);
                 newest.add_entry(rank as u32, versions[version].invoked);
             }
@@ -244,20 +322,33 @@ impl<'t> Register<'t> {
     fn find_witnesses(&self, is_witness: impl Fn(&TimedRead) -> bool) -> Vec<Option<u32>> {
         let Timeline { versions, reads } = self.timeline;
 
-        // For each witness: the latest confirmation among the versions that survive it, and the operation.
+        // For each witness: the latest confirmation among the versions that survive it, and the
+        // operation.
         let mut horizons = vec![(NEVER, NONE); reads.len() + 1];
         let mut survivors = Vec::new();
         let mut unconfirmed = self.by_confirmation.iter().copied().peekable();
-        for (place, read) in reads.iter().enumerate().filter(|(_, read)| is_witness(read)) {
-            while let Some(version) = unconfirmed.next_if(|&next| versions[next].confirmed < read.invoked) {
+        for (place, read) in reads
+            .iter()
+            .enumerate()
+            .filter(|(_, read)| is_witness(read))
+        {
+            while let Some(version) =
+                unconfirmed.next_if(|&next| versions[next].confirmed < read.invoked)
+            {
                 survivors.push(version);
             }
-            while survivors.last().is_some_and(|&last| self.last_seen[last].returned < read.invoked) {
+            while survivors
+                .last()
+                .is_some_and(|&last| self.last_seen[last].returned < read.invoked)
+            {
                 survivors.pop();
             }
 
             let earlier = survivors.last().map_or(0, |&last| versions[last].confirmed);
-            horizons[place] = (earlier.max(versions[read.version as usize].confirmed), read.operation);
+            horizons[place] = (
+                earlier.max(versions[read.version as usize].confirmed),
+                read.operation,
+            );
         }
 
         // Each entry becomes the lowest horizon of this and all later witnesses.
@@ -266,7 +357,8 @@ impl<'t> Register<'t> {
         }
 
         let witnesses = versions.iter().map(|version| {
-            let (horizon, witness) = horizons[reads.partition_point(|read| read.invoked < version.confirmed)];
+            let (horizon, witness) =
+                horizons[reads.partition_point(|read| read.invoked < version.confirmed)];
             (horizon < version.invoked).then_some(witness)
         });
         witnesses.collect()
@@ -281,18 +373,31 @@ fn list_predecessors(timeline: &Timeline, operations: HistoryOperations<'_>) -> 
         expected.insert(read.operation, read.version as usize);
     }
 
-    // A compare-and-set without a response is not among the reads, so its argument identifies the version.
+    // A compare-and-set without a response is not among the reads, so its argument identifies the
+    // version.
     let mut written: HashTable<&Value, usize> = HashTable::new();
-    let writes = || timeline.versions.iter().enumerate().filter(|(_, version)| version.operation != NONE);
+    let writes = || {
+        timeline
+            .versions
+            .iter()
+            .enumerate()
+            .filter(|(_, version)| version.operation != NONE)
+    };
     for (place, version) in writes() {
         let write = &operations[version.operation];
-        let new = write.input.as_pair().filter(|_| write.f == Function::Cas).map(|(_, new)| new);
+        let new = write
+            .input
+            .as_pair()
+            .filter(|_| write.f == Function::Cas)
+            .map(|(_, new)| new);
         written.insert(new.unwrap_or(&write.input), place);
     }
 
     for (place, version) in writes() {
         let write = &operations[version.operation];
-        let Some((old, _)) = write.input.as_pair().filter(|_| write.f == Function::Cas) else { continue };
+        let Some((old, _)) = write.input.as_pair().filter(|_| write.f == Function::Cas) else {
+            continue;
+        };
         predecessors[place] = match write.outcome {
             Completion::Ok => expected.get(&version.operation).copied(),
             Completion::Info | Completion::Fail => written.get(&old).copied(),
@@ -301,14 +406,16 @@ fn list_predecessors(timeline: &Timeline, operations: HistoryOperations<'_>) -> 
     predecessors
 }
 
-/// Gives each version the latest time among its successors. The latest time goes first, so that no time is
-/// raised twice.
+/// Gives each version the latest time among its successors. The latest time goes first, so that no
+/// time is raised twice.
 fn raise_times_of_predecessors(times: &mut [EventTime], predecessors: &[Option<usize>]) {
     let mut latest_first: Vec<usize> = (0..times.len()).collect();
     latest_first.sort_by_key(|&version| Reverse(times[version]));
 
     for mut version in latest_first {
-        while let Some(predecessor) = predecessors[version].filter(|&older| times[older] < times[version]) {
+        while let Some(predecessor) =
+            predecessors[version].filter(|&older| times[older] < times[version])
+        {
             times[predecessor] = times[version];
             version = predecessor;
         }

@@ -1,7 +1,8 @@
 //! Checks session guarantees and causal convergence.
 //!
-//! **Session guarantees** (Viotti and Vukolić, *Consistency in Non-Transactional Distributed Storage
-//! Systems*, 2016, §3.4). Each session must see the versions of a key in an order that follows two rules:
+//! **Session guarantees** (Viotti and Vukolić, *Consistency in Non-Transactional Distributed
+//! Storage Systems*, 2016, §3.4). Each session must see the versions of a key in an order that
+//! follows two rules:
 //! * If a session accesses a version, the version precedes the session's next write to the key.
 //! * Each read returns the newest version that is visible to the read.
 //!
@@ -14,9 +15,10 @@
 //! | monotonic writes | versions that the session has read, and earlier writes by their writers |
 //! | writes follow reads | versions that the session has read, and versions that their writers had read |
 //!
-//! **Causal convergence** (Bouajjani, Enea, Guerraoui and Hamza, *On Verifying Causal Consistency*, 2017,
-//! theorem 7). Version `a` precedes version `b` if a read of `b` causally depends on the write of `a`. A
-//! history is convergent if the union of the version order and the causal order has no cycle.
+//! **Causal convergence** (Bouajjani, Enea, Guerraoui and Hamza, *On Verifying Causal Consistency*,
+//! 2017, theorem 7). Version `a` precedes version `b` if a read of `b` causally depends on the
+//! write of `a`. A history is convergent if the union of the version order and the causal order has
+//! no cycle.
 //!
 //! **Cost:** O(n·s) for `n` accesses and `s` sessions.
 
@@ -25,7 +27,9 @@ use std::mem;
 
 use super::accesses::{KeyAccesses, NONE};
 use super::explanation::EXAMPLES;
-use super::graph::{CausalOrder, Edge, EdgeReason, OrderingEdges, find_cycle_path, list_causal_edges};
+use super::graph::{
+    CausalOrder, Edge, EdgeReason, OrderingEdges, find_cycle_path, list_causal_edges,
+};
 use super::{Level, LevelResult};
 use crate::base::HashTable;
 use crate::check::Verdict;
@@ -33,19 +37,40 @@ use crate::check::Verdict;
 #[derive(Clone, Debug, Default)]
 pub(super) struct OrderConstraints {
     pub(super) edges: Vec<Edge>,
-    /// Each edge leads from a write to a read that returned the initial value, but should have seen the write.
+    /// Each edge leads from a write to a read that returned the initial value, but should have seen
+    /// the write.
     pub(super) stale_initial_reads: Vec<Edge>,
 }
 
 impl OrderConstraints {
-    fn add_edge(&mut self, all: &KeyAccesses<'_>, from: u32, to: u32, proof: u32, reason: EdgeReason) {
-        let earlier = all.versions.get(from as usize).filter(|v| from != to && !v.is_initial_version());
+    fn add_edge(
+        &mut self,
+        all: &KeyAccesses<'_>,
+        from: u32,
+        to: u32,
+        proof: u32,
+        reason: EdgeReason,
+    ) {
+        let earlier = all
+            .versions
+            .get(from as usize)
+            .filter(|v| from != to && !v.is_initial_version());
         let Some(earlier) = earlier else { return };
         let later = all.find_version(to);
         if later.is_initial_version() {
-            self.stale_initial_reads.push(Edge { from: earlier.write, to: proof, proof, reason });
+            self.stale_initial_reads.push(Edge {
+                from: earlier.write,
+                to: proof,
+                proof,
+                reason,
+            });
         } else {
-            self.edges.push(Edge { from: earlier.write, to: later.write, proof, reason });
+            self.edges.push(Edge {
+                from: earlier.write,
+                to: later.write,
+                proof,
+                reason,
+            });
         }
     }
 }
@@ -62,22 +87,45 @@ impl SessionConstraints {
         let mut own = SessionConstraints::default();
         let pairs = order.pair_numbers.len();
         let (mut written, mut read) = (vec![NONE; pairs], vec![NONE; pairs]);
-        // For each session and key, `reads_since` contains the reads since the session's last write.
+        // For each session and key, `reads_since` contains the reads since the session's last
+        // write.
         let mut reads_since: Vec<Vec<(u32, u32)>> = vec![Vec::new(); pairs];
         for &number in &order.all {
-            let (pair, to) = (order.pair[number as usize] as usize, accesses[number].version);
+            let (pair, to) = (
+                order.pair[number as usize] as usize,
+                accesses[number].version,
+            );
             if accesses[number].is_read {
-                own.read_your_writes.add_edge(accesses, written[pair], to, number, EdgeReason::WriteThenRead);
-                own.monotonic_reads.add_edge(accesses, read[pair], to, number, EdgeReason::ReadThenRead);
+                own.read_your_writes.add_edge(
+                    accesses,
+                    written[pair],
+                    to,
+                    number,
+                    EdgeReason::WriteThenRead,
+                );
+                own.monotonic_reads.add_edge(
+                    accesses,
+                    read[pair],
+                    to,
+                    number,
+                    EdgeReason::ReadThenRead,
+                );
                 let is_new = reads_since[pair].last().is_none_or(|&(last, _)| last != to);
                 if is_new && order.cyclic_reads.binary_search(&number).is_err() {
                     reads_since[pair].push((to, number));
                 }
                 read[pair] = to;
             } else {
-                own.write_order.add_edge(accesses, written[pair], to, number, EdgeReason::WriteThenWrite);
+                own.write_order.add_edge(
+                    accesses,
+                    written[pair],
+                    to,
+                    number,
+                    EdgeReason::WriteThenWrite,
+                );
                 for (from, proof) in reads_since[pair].drain(..) {
-                    own.write_order.add_edge(accesses, from, to, proof, EdgeReason::ReadThenWrite);
+                    own.write_order
+                        .add_edge(accesses, from, to, proof, EdgeReason::ReadThenWrite);
                 }
                 written[pair] = to;
             }
@@ -104,10 +152,15 @@ impl SessionGuaranteeChecker<'_> {
     }
 
     fn check_all_session_guarantees(&self) -> Option<LevelResult> {
-        let (level, guarantees) = (Level::Session, Level::GUARANTEES.map(|one| self.check_level(one)));
+        let (level, guarantees) = (
+            Level::Session,
+            Level::GUARANTEES.map(|one| self.check_level(one)),
+        );
         let violations = guarantees.iter().map(|result| result.violations).sum();
         if violations == 0 {
-            let is_known = guarantees.iter().all(|result| result.verdict != Verdict::Unknown);
+            let is_known = guarantees
+                .iter()
+                .all(|result| result.verdict != Verdict::Unknown);
             return is_known.then(|| LevelResult::new_valid(level));
         }
         let violated = || guarantees.iter().filter(|result| result.violations > 0);
@@ -115,27 +168,57 @@ impl SessionGuaranteeChecker<'_> {
         // The same operations may violate several guarantees.
         let mut known = BTreeSet::new();
         let examples = violated().filter_map(|result| result.examples.first());
-        let examples = examples.filter(|example| known.insert(&example.operations)).take(EXAMPLES);
+        let examples = examples
+            .filter(|example| known.insert(&example.operations))
+            .take(EXAMPLES);
         let note = Some(format!("broken: {}", names.join(", ")));
-        Some(LevelResult { note, ..LevelResult::new_invalid(level, violations, examples.cloned().collect()) })
+        Some(LevelResult {
+            note,
+            ..LevelResult::new_invalid(level, violations, examples.cloned().collect())
+        })
     }
 
     fn check_causal_convergence(&self) -> Option<LevelResult> {
-        let SessionGuaranteeChecker { accesses, order, own, .. } = self;
+        let SessionGuaranteeChecker {
+            accesses,
+            order,
+            own,
+            ..
+        } = self;
         let visible = self.derive_ordering_constraints(Level::CausalConvergent)?;
         let all = [&own.read_your_writes, &own.monotonic_reads, &visible];
         let mut edges = list_causal_edges(accesses);
         edges.extend(all.iter().flat_map(|constraints| &constraints.edges));
-        let stale_initial_reads = all.iter().flat_map(|one| &one.stale_initial_reads).copied().collect();
+        let stale_initial_reads = all
+            .iter()
+            .flat_map(|one| &one.stale_initial_reads)
+            .copied()
+            .collect();
         let closing = OrderingEdges::new(Vec::new(), &order.rank).find_cycle_closing_edges(&edges);
-        let contradictions = OrderConstraints { edges: closing, stale_initial_reads };
+        let contradictions = OrderConstraints {
+            edges: closing,
+            stale_initial_reads,
+        };
         let find_return_path = |edge: &Edge| find_cycle_path(edges.clone(), edge);
-        Some(accesses.explain_violations(Level::CausalConvergent, &contradictions, &[], &find_return_path))
+        Some(accesses.explain_violations(
+            Level::CausalConvergent,
+            &contradictions,
+            &[],
+            &find_return_path,
+        ))
     }
 
     fn check_session_guarantee(&self, level: Level) -> Option<LevelResult> {
-        let SessionGuaranteeChecker { accesses, order, own, .. } = self;
-        let OrderConstraints { edges, mut stale_initial_reads } = match level {
+        let SessionGuaranteeChecker {
+            accesses,
+            order,
+            own,
+            ..
+        } = self;
+        let OrderConstraints {
+            edges,
+            mut stale_initial_reads,
+        } = match level {
             Level::ReadYourWrites => own.read_your_writes.clone(),
             Level::MonotonicReads => own.monotonic_reads.clone(),
             _ => {
@@ -145,22 +228,36 @@ impl SessionGuaranteeChecker<'_> {
             }
         };
         // A constraint derived from a read applies only to the session of the read.
-        let is_shared = |edge: &Edge| matches!(edge.reason, EdgeReason::WriteAfterDependentWrite(_));
-        let (mut shared, own_edges): (Vec<Edge>, Vec<Edge>) = edges.into_iter().partition(is_shared);
+        let is_shared =
+            |edge: &Edge| matches!(edge.reason, EdgeReason::WriteAfterDependentWrite(_));
+        let (mut shared, own_edges): (Vec<Edge>, Vec<Edge>) =
+            edges.into_iter().partition(is_shared);
         shared.extend(&own.write_order.edges);
         let shared = OrderingEdges::new(shared, &order.rank);
         let mut by_session = vec![Vec::new(); accesses.sessions.len()];
-        own_edges.into_iter().for_each(|edge| by_session[accesses[edge.proof].session as usize].push(edge));
+        own_edges
+            .into_iter()
+            .for_each(|edge| by_session[accesses[edge.proof].session as usize].push(edge));
         let mut edges = find_violating_edges(level, &shared, &by_session);
-        // A read can contradict many reads of another session. One of them is enough for an example.
+        // A read can contradict many reads of another session. One of them is enough for an
+        // example.
         edges.dedup_by_key(|edge| (edge.proof, edge.reason));
         stale_initial_reads.dedup_by_key(|edge| (edge.proof, edge.reason));
-        let contradictions = OrderConstraints { edges, stale_initial_reads };
-        let cyclic_reads = if level == Level::WritesFollowReads { &order.cyclic_reads[..] } else { &[] };
-        Some(accesses.explain_violations(level, &contradictions, cyclic_reads, &|edge| {
-            let session = accesses[edge.proof].session as usize;
-            find_cycle_path([&shared.all[..], &by_session[session]].concat(), edge)
-        }))
+        let contradictions = OrderConstraints {
+            edges,
+            stale_initial_reads,
+        };
+        let cyclic_reads = if level == Level::WritesFollowReads {
+            &order.cyclic_reads[..]
+        } else {
+            &[]
+        };
+        Some(
+            accesses.explain_violations(level, &contradictions, cyclic_reads, &|edge| {
+                let session = accesses[edge.proof].session as usize;
+                find_cycle_path([&shared.all[..], &by_session[session]].concat(), edge)
+            }),
+        )
     }
 
     /// Returns `None` if the time limit expires.
@@ -170,29 +267,50 @@ impl SessionGuaranteeChecker<'_> {
             if !(self.may_continue)() {
                 return None;
             }
-            accesses.iter().for_each(|&access| builder.derive_constraints_from_access(access));
+            accesses
+                .iter()
+                .for_each(|&access| builder.derive_constraints_from_access(access));
         }
         Some(builder.constraints)
     }
 }
 
-/// A history that violates only monotonic reads satisfies `monotonic-writes` and `writes-follow-reads`.
-fn find_violating_edges(level: Level, shared: &OrderingEdges<'_>, by_session: &[Vec<Edge>]) -> Vec<Edge> {
-    let all = by_session.iter().map(|own| shared.find_cycle_closing_edges(own));
+/// A history that violates only monotonic reads satisfies `monotonic-writes` and
+/// `writes-follow-reads`.
+fn find_violating_edges(
+    level: Level,
+    shared: &OrderingEdges<'_>,
+    by_session: &[Vec<Edge>],
+) -> Vec<Edge> {
+    let all = by_session
+        .iter()
+        .map(|own| shared.find_cycle_closing_edges(own));
     if !matches!(level, Level::MonotonicWrites | Level::WritesFollowReads) {
         return all.flatten().collect();
     }
     let is_independent = |edge: &&Edge| match edge.reason {
-        EdgeReason::WriteThenWrite | EdgeReason::ReadAfterLaterWrite(_) => level != Level::MonotonicWrites,
+        EdgeReason::WriteThenWrite | EdgeReason::ReadAfterLaterWrite(_) => {
+            level != Level::MonotonicWrites
+        }
         EdgeReason::ReadThenWrite
         | EdgeReason::ReadAfterDependentWrite(_)
         | EdgeReason::WriteAfterDependentWrite(_) => level != Level::WritesFollowReads,
         _ => true,
     };
-    let without_rule = |edges: &[Edge]| edges.iter().filter(is_independent).copied().collect::<Vec<_>>();
+    let without_rule = |edges: &[Edge]| {
+        edges
+            .iter()
+            .filter(is_independent)
+            .copied()
+            .collect::<Vec<_>>()
+    };
     let weaker = OrderingEdges::new(without_rule(&shared.all), shared.rank);
     let mut caused_by_rule = Vec::new();
-    for (own, found) in by_session.iter().zip(all).filter(|(_, found)| !found.is_empty()) {
+    for (own, found) in by_session
+        .iter()
+        .zip(all)
+        .filter(|(_, found)| !found.is_empty())
+    {
         let remaining = weaker.find_cycle_closing_edges(&without_rule(own));
         caused_by_rule.extend(found.into_iter().filter(|edge| !remaining.contains(edge)));
     }
@@ -214,13 +332,15 @@ struct ConstraintBuilder<'a> {
     /// For each version, contains the writer's vector clock at the time of the write.
     snapshots: Vec<Vec<u32>>,
     remaining_reads: Vec<u32>,
-    /// For each session and key, lists the reads (for `WritesFollowReads`) or the writes (for other levels).
+    /// For each session and key, lists the reads (for `WritesFollowReads`) or the writes (for other
+    /// levels).
     by_pair: Vec<Vec<(u32, u32)>>,
-    /// For each read in `by_pair`, contains a position in its session. In all sessions, each version read before
-    /// that position precedes another version that the session has read up to this read.
+    /// For each read in `by_pair`, contains a position in its session. In all sessions, each
+    /// version read before that position precedes another version that the session has read up to
+    /// this read.
     ordered_counts: Vec<Vec<u32>>,
-    /// For `(pair, is_read, other session)`, counts the accesses of the other session from which the reads or the
-    /// writes of the pair already have constraints.
+    /// For `(pair, is_read, other session)`, counts the accesses of the other session from which
+    /// the reads or the writes of the pair already have constraints.
     handled_counts: HashTable<(usize, bool, u32), u32>,
     constraints: OrderConstraints,
 }
@@ -237,7 +357,8 @@ struct VectorClock {
 impl<'a> ConstraintBuilder<'a> {
     fn new(accesses: &'a KeyAccesses<'a>, order: &'a CausalOrder, level: Level) -> Self {
         let pairs = order.pair_numbers.len();
-        let (mut remaining_reads, mut by_pair) = (vec![0; accesses.versions.len()], vec![Vec::new(); pairs]);
+        let (mut remaining_reads, mut by_pair) =
+            (vec![0; accesses.versions.len()], vec![Vec::new(); pairs]);
         for (access, &pair) in accesses.all.iter().zip(&order.pair) {
             remaining_reads[access.version as usize] += u32::from(access.is_read);
             if access.is_read == (level == Level::WritesFollowReads) {
@@ -262,11 +383,17 @@ impl<'a> ConstraintBuilder<'a> {
 
     fn derive_constraints_from_access(&mut self, number: u32) {
         let access = self.accesses[number];
-        let (pair, session) = (self.order.pair[number as usize] as usize, access.session as usize);
+        let (pair, session) = (
+            self.order.pair[number as usize] as usize,
+            access.session as usize,
+        );
         let (version, position) = (access.version as usize, access.position);
         if access.is_read {
             let snapshot = mem::take(&mut self.snapshots[version]);
-            let write = self.accesses.all.get(self.accesses.find_write(number) as usize);
+            let write = self
+                .accesses
+                .all
+                .get(self.accesses.find_write(number) as usize);
             let write = write.map(|write| (write.session, [write.position + 1]));
             let visible: (u32, &[u32]) = match &write {
                 Some((session, count)) if self.level == Level::MonotonicWrites => (*session, count),
@@ -277,7 +404,13 @@ impl<'a> ConstraintBuilder<'a> {
             self.read_at[pair] = position + 1;
             if self.level == Level::WritesFollowReads {
                 let counts = &mut self.ordered_counts[pair];
-                counts.push(counts.last().max(snapshot.get(session)).copied().unwrap_or(0));
+                counts.push(
+                    counts
+                        .last()
+                        .max(snapshot.get(session))
+                        .copied()
+                        .unwrap_or(0),
+                );
             }
             self.remaining_reads[version] -= 1;
             if self.remaining_reads[version] > 0 {
@@ -290,7 +423,8 @@ impl<'a> ConstraintBuilder<'a> {
             if self.remaining_reads[version] > 0 && self.level != Level::MonotonicWrites {
                 let mut seen = self.clocks[session].seen.clone();
                 seen.resize(self.accesses.sessions.len(), 0);
-                // For `writes-follow-reads`, the vector clock of a write does not count the write itself.
+                // For `writes-follow-reads`, the vector clock of a write does not count the write
+                // itself.
                 seen[session] = position + u32::from(self.level == Level::CausalConvergent);
                 self.snapshots[version] = seen;
             }
@@ -302,9 +436,17 @@ impl<'a> ConstraintBuilder<'a> {
     }
 
     /// Skips versions that already constrain an earlier access of the session to the key.
-    fn add_constraints_for_visible_versions(&mut self, number: u32, (first, counts): (u32, &[u32])) {
-        let (access, pair) = (self.accesses[number], self.order.pair[number as usize] as usize);
-        // The constraints of a read hold only for its session, so they cannot replace those of a write.
+    fn add_constraints_for_visible_versions(
+        &mut self,
+        number: u32,
+        (first, counts): (u32, &[u32]),
+    ) {
+        let (access, pair) = (
+            self.accesses[number],
+            self.order.pair[number as usize] as usize,
+        );
+        // The constraints of a read hold only for its session, so they cannot replace those of a
+        // write.
         let since = match self.level {
             Level::CausalConvergent => self.read_at[pair].max(self.written_at[pair]),
             _ if access.is_read => self.read_at[pair],
@@ -321,30 +463,49 @@ impl<'a> ConstraintBuilder<'a> {
             if grown_at <= since || count().is_some_and(|&count| seen <= count) || is_own {
                 continue;
             }
-            let Some(&other) = self.order.pair_numbers.get(&(session, access.key)) else { continue };
+            let Some(&other) = self.order.pair_numbers.get(&(session, access.key)) else {
+                continue;
+            };
             let accesses = &self.by_pair[other as usize];
             let end = accesses.partition_point(|&(position, _)| position < seen);
-            let Some(mut start) = end.checked_sub(1) else { continue };
-            // All sessions order the writes of a session alike, so the last write stands for the earlier ones.
-            // The last read does not stand for the earlier reads, because sessions may order their versions otherwise.
+            let Some(mut start) = end.checked_sub(1) else {
+                continue;
+            };
+            // All sessions order the writes of a session alike, so the last write stands for the
+            // earlier ones. The last read does not stand for the earlier reads, because sessions
+            // may order their versions otherwise.
             if self.level == Level::WritesFollowReads {
-                // Other constraints imply those of the reads before `ordered`. Usually only the last read remains.
-                let ordered = self.ordered_counts[other as usize][start].max(count().copied().unwrap_or(0));
-                if accesses[..start].last().is_some_and(|&(position, _)| position >= ordered) {
-                    let handled =
-                        self.handled_counts.get_or_insert_with((pair, access.is_read, session), || 0);
+                // Other constraints imply those of the reads before `ordered`. Usually only the
+                // last read remains.
+                let ordered =
+                    self.ordered_counts[other as usize][start].max(count().copied().unwrap_or(0));
+                if accesses[..start]
+                    .last()
+                    .is_some_and(|&(position, _)| position >= ordered)
+                {
+                    let handled = self
+                        .handled_counts
+                        .get_or_insert_with((pair, access.is_read, session), || 0);
                     let skipped = ordered.max(mem::replace(handled, seen));
                     start = accesses[..start].partition_point(|&(position, _)| position < skipped);
                 }
             }
             let reason = match self.level {
                 Level::MonotonicWrites => EdgeReason::ReadAfterLaterWrite(session),
-                Level::WritesFollowReads if access.is_read => EdgeReason::ReadAfterDependentWrite(session),
+                Level::WritesFollowReads if access.is_read => {
+                    EdgeReason::ReadAfterDependentWrite(session)
+                }
                 Level::WritesFollowReads => EdgeReason::WriteAfterDependentWrite(session),
                 _ => EdgeReason::CausalPast(session),
             };
             for same_version in accesses[start..end].chunk_by(|one, next| one.1 == next.1) {
-                self.constraints.add_edge(self.accesses, same_version[0].1, access.version, number, reason);
+                self.constraints.add_edge(
+                    self.accesses,
+                    same_version[0].1,
+                    access.version,
+                    number,
+                    reason,
+                );
             }
         }
     }

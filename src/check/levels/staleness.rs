@@ -1,26 +1,31 @@
 //! Measures the staleness of reads in versions and in time.
 //!
-//! A read *misses* every version that is newer than the returned version and was confirmed before the read
-//! started. Versions with an uncertain order do not count, so the measured staleness is a lower bound.
+//! A read *misses* every version that is newer than the returned version and was confirmed before
+//! the read started. Versions with an uncertain order do not count, so the measured staleness is a
+//! lower bound.
 //! * *Versions behind* is the number of missed versions.
-//! * *Time behind* is the time from the confirmation of the first missed version to the start of the read.
+//! * *Time behind* is the time from the confirmation of the first missed version to the start of
+//!   the read.
 //!
-//! **k-atomicity** (Aiyer, Alvisi and Bazzi, *On the Availability of Non-strict Quorum Systems*, 2005): each
-//! read returns one of the `k` newest versions. The result contains only bounds on `k`, because no fast
-//! algorithm is known for `k > 2`.
+//! **k-atomicity** (Aiyer, Alvisi and Bazzi, *On the Availability of Non-strict Quorum Systems*,
+//! 2005): each read returns one of the `k` newest versions. The result contains only bounds on `k`,
+//! because no fast algorithm is known for `k > 2`.
 //!
-//! **Δ-atomicity** (Golab, Li and Shah, *Analyzing Consistency Properties for Fun and Profit*, 2011): the
-//! history becomes linearizable if every read starts Δ earlier.
+//! **Δ-atomicity** (Golab, Li and Shah, *Analyzing Consistency Properties for Fun and Profit*,
+//! 2011): the history becomes linearizable if every read starts Δ earlier.
 //!
 //! **Cost:** O(n log n) for `n` operations.
 //!
-//! **Limits.** If a history contains compare-and-sets, `k = 1` and `Δ = 0` do not prove linearizability.
+//! **Limits.** If a history contains compare-and-sets, `k = 1` and `Δ = 0` do not prove
+//! linearizability.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::{fmt, iter};
 
-use super::accesses::{EventTime, HistoryOperations, KeyAccesses, NEVER, TimedVersion, Timeline, Timelines};
+use super::accesses::{
+    EventTime, HistoryOperations, KeyAccesses, NEVER, TimedVersion, Timeline, Timelines,
+};
 use super::fenwick::FenwickTree;
 use super::require_ascending_event_times;
 use crate::base::SimDuration;
@@ -73,7 +78,11 @@ pub struct StalenessBounds {
 impl fmt::Display for StalenessBounds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let StalenessBounds { least, most } = self;
-        if least == most { write!(f, "{least}") } else { write!(f, "between {least} and {most}") }
+        if least == most {
+            write!(f, "{least}")
+        } else {
+            write!(f, "between {least} and {most}")
+        }
     }
 }
 
@@ -84,34 +93,76 @@ impl Staleness {
         operations: &[HistoryOperation],
         objects: &Specification,
     ) -> Result<Self, String> {
-        let operations = HistoryOperations { all: operations, names: history.file_positions() };
+        let operations = HistoryOperations {
+            all: operations,
+            names: history.file_positions(),
+        };
         let accesses = KeyAccesses::new(operations, objects)?;
         let registers = Timelines::new(&accesses);
         let note = require_ascending_event_times(history, ": --by-time sorts the events").err();
         let has_times = note.is_none();
         let time = |event: &Event| event.time.filter(|_| has_times).unwrap_or_default().as_ns();
-        let times: Vec<u64> = iter::once(0).chain(history.events.iter().map(time)).collect();
-        let orders: Vec<Vec<u32>> = registers.each.iter().map(sort_versions_by_confirmation).collect();
+        let times: Vec<u64> = iter::once(0)
+            .chain(history.events.iter().map(time))
+            .collect();
+        let orders: Vec<Vec<u32>> = registers
+            .each
+            .iter()
+            .map(sort_versions_by_confirmation)
+            .collect();
         let registers_and_orders = || registers.each.iter().zip(&orders);
         let (mut lags, mut delta) = (Vec::new(), 0);
         for (register, order) in registers_and_orders() {
             lags.extend(measure_read_lags(register, order, &times));
             delta = find_min_atomicity_delta(register, order, delta, &times);
         }
-        let reads = registers.each.iter().map(|register| register.reads.len() as u64).sum();
+        let reads = registers
+            .each
+            .iter()
+            .map(|register| register.reads.len() as u64)
+            .sum();
         let versions = list_sorted_read_lags(&lags, reads, |lag| lag.versions);
-        let quantiles = || compute_staleness_quantiles(&list_sorted_read_lags(&lags, reads, |lag| lag.time));
+        let quantiles =
+            || compute_staleness_quantiles(&list_sorted_read_lags(&lags, reads, |lag| lag.time));
         let impossible = (accesses.thin_air_reads.len() + registers.future_reads.len()) as u64;
         let k = (impossible == 0).then(|| {
-            let least = if delta > 0 { (versions.last().copied().unwrap_or(0) + 1).max(2) } else { 1 };
-            let bounds = registers_and_orders().map(|(r, order)| find_upper_staleness_bound(r, order, least));
-            StalenessBounds { least, most: if least == 1 { 1 } else { bounds.fold(least, u64::max) } }
+            let least = if delta > 0 {
+                (versions.last().copied().unwrap_or(0) + 1).max(2)
+            } else {
+                1
+            };
+            let bounds = registers_and_orders()
+                .map(|(r, order)| find_upper_staleness_bound(r, order, least));
+            StalenessBounds {
+                least,
+                most: if least == 1 {
+                    1
+                } else {
+                    bounds.fold(least, u64::max)
+                },
+            }
         });
-        let versions_behind = versions.chunk_by(u64::eq).map(|same| (same[0], same.len() as u64)).collect();
-        let (stale, worst) = (lags.len() as u64, find_stalest_read(&lags, operations, has_times));
+        let versions_behind = versions
+            .chunk_by(u64::eq)
+            .map(|same| (same[0], same.len() as u64))
+            .collect();
+        let (stale, worst) = (
+            lags.len() as u64,
+            find_stalest_read(&lags, operations, has_times),
+        );
         let time_behind = has_times.then(quantiles);
         let delta = (has_times && impossible == 0).then(|| SimDuration::from_ns(delta));
-        Ok(Staleness { reads, stale, versions_behind, time_behind, worst, impossible, k, delta, note })
+        Ok(Staleness {
+            reads,
+            stale,
+            versions_behind,
+            time_behind,
+            worst,
+            impossible,
+            k,
+            delta,
+            note,
+        })
     }
 }
 
@@ -125,7 +176,11 @@ struct ReadLag<'r> {
 }
 
 /// The list contains a 0 for each read that missed no version.
-fn list_sorted_read_lags(lags: &[ReadLag<'_>], reads: u64, value: fn(&ReadLag<'_>) -> u64) -> Vec<u64> {
+fn list_sorted_read_lags(
+    lags: &[ReadLag<'_>],
+    reads: u64,
+    value: fn(&ReadLag<'_>) -> u64,
+) -> Vec<u64> {
     let mut values = vec![0; reads as usize - lags.len()];
     values.extend(lags.iter().map(value));
     values.sort_unstable();
@@ -137,30 +192,61 @@ fn compute_staleness_quantiles(times: &[u64]) -> Quantiles {
         let rank = (times.len() * percent).div_ceil(100);
         SimDuration::from_ns(rank.checked_sub(1).map_or(0, |place| times[place]))
     };
-    Quantiles { p50: quantile(50), p90: quantile(90), p99: quantile(99), max: quantile(100) }
+    Quantiles {
+        p50: quantile(50),
+        p90: quantile(90),
+        p99: quantile(99),
+        max: quantile(100),
+    }
 }
 
-fn find_stalest_read(lags: &[ReadLag<'_>], all: HistoryOperations<'_>, has_times: bool) -> Option<StaleRead> {
-    let &ReadLag { read, versions, overwritten_by, time } =
-        lags.iter().min_by_key(|lag| (Reverse(lag.versions), Reverse(lag.time), lag.read))?;
+fn find_stalest_read(
+    lags: &[ReadLag<'_>],
+    all: HistoryOperations<'_>,
+    has_times: bool,
+) -> Option<StaleRead> {
+    let &ReadLag {
+        read,
+        versions,
+        overwritten_by,
+        time,
+    } = lags
+        .iter()
+        .min_by_key(|lag| (Reverse(lag.versions), Reverse(lag.time), lag.read))?;
     let time = has_times.then(|| SimDuration::from_ns(time));
     let [old, new] = [read, overwritten_by.operation].map(|index| all.describe_operation(index));
     let lag = time.map_or(String::new(), |time| format!(" and {time}"));
     let s = if versions == 1 { "" } else { "s" };
-    let event = all.names.locate_event(overwritten_by.confirmed as usize - 1);
-    let story = format!("{old}, is {versions} version{s}{lag} behind: {new}, had overwritten it by {event}");
+    let event = all
+        .names
+        .locate_event(overwritten_by.confirmed as usize - 1);
+    let story = format!(
+        "{old}, is {versions} version{s}{lag} behind: {new}, had overwritten it by {event}"
+    );
     let overwritten_by = overwritten_by.operation as usize;
-    Some(StaleRead { operation: read as usize, versions, time, overwritten_by, story })
+    Some(StaleRead {
+        operation: read as usize,
+        versions,
+        time,
+        overwritten_by,
+        story,
+    })
 }
 
 fn sort_versions_by_confirmation(register: &Timeline) -> Vec<u32> {
-    let versions = (0..).zip(&register.versions).filter(|(_, version)| version.confirmed != NEVER);
+    let versions = (0..)
+        .zip(&register.versions)
+        .filter(|(_, version)| version.confirmed != NEVER);
     let mut order: Vec<u32> = versions.map(|(place, _)| place).collect();
     order.sort_by_key(|&place| register.versions[place as usize].confirmed);
     order
 }
 
-fn measure_read_lags<'r>(register: &'r Timeline, by_confirmation: &[u32], times: &[u64]) -> Vec<ReadLag<'r>> {
+fn measure_read_lags<'r>(
+    register: &'r Timeline,
+    by_confirmation: &[u32],
+    times: &[u64],
+) -> Vec<ReadLag<'r>> {
     let versions = &register.versions;
     // `first[i]` contains the earliest time at which version `i` or a later version was confirmed.
     let mut first = vec![(NEVER, 0); versions.len() + 1];
@@ -171,7 +257,8 @@ fn measure_read_lags<'r>(register: &'r Timeline, by_confirmation: &[u32], times:
     let mut order = by_confirmation.iter().peekable();
     let mut lags = Vec::new();
     for read in &register.reads {
-        // The read returned a version that is certainly older than `versions[next]` and all later versions.
+        // The read returned a version that is certainly older than `versions[next]` and all later
+        // versions.
         let returned = &versions[read.version as usize];
         let next = versions.partition_point(|version| version.invoked <= returned.confirmed);
         let (overwritten, overwritten_by) = first[next];
@@ -185,41 +272,65 @@ fn measure_read_lags<'r>(register: &'r Timeline, by_confirmation: &[u32], times:
         let time = times[read.invoked as usize] - times[overwritten as usize];
         let overwritten_by = &versions[overwritten_by as usize];
         let (read, versions) = (read.operation, confirmed.aggregate_suffix(next));
-        lags.push(ReadLag { read, versions, overwritten_by, time });
+        lags.push(ReadLag {
+            read,
+            versions,
+            overwritten_by,
+            time,
+        });
     }
     lags
 }
 
 /// Finds the smallest Δ ≥ `min` for which the register is Δ-atomic.
 ///
-/// If an access to version `a` completes before an access to version `b` begins, `a` must precede `b`.
-/// Two versions *conflict* if each of them must precede the other. A register is atomic if no versions
-/// conflict (Gibbons and Korach, *Testing Shared Memories*, 1997).
+/// If an access to version `a` completes before an access to version `b` begins, `a` must precede
+/// `b`. Two versions *conflict* if each of them must precede the other. A register is atomic if no
+/// versions conflict (Gibbons and Korach, *Testing Shared Memories*, 1997).
 ///
-/// Suppose that versions `a` and `b` conflict, and that an access to `a` completes first. If every read
-/// starts Δ earlier, the conflict disappears in two cases:
+/// Suppose that versions `a` and `b` conflict, and that an access to `a` completes first. If every
+/// read starts Δ earlier, the conflict disappears in two cases:
 /// 1. All reads of `a` begin before the first access to `b` completes.
 /// 2. All accesses to `b` begin before the first access to `a` completes.
-fn find_min_atomicity_delta(register: &Timeline, by_confirmation: &[u32], min: u64, times: &[u64]) -> u64 {
+fn find_min_atomicity_delta(
+    register: &Timeline,
+    by_confirmation: &[u32],
+    min: u64,
+    times: &[u64],
+) -> u64 {
     let time = |moment: EventTime| times[moment as usize];
     let find_shift = |invocation: EventTime, completion: EventTime| {
-        if invocation > completion { (time(invocation) - time(completion)).max(1) } else { 0 }
+        if invocation > completion {
+            (time(invocation) - time(completion)).max(1)
+        } else {
+            0
+        }
     };
-    // For each version: when did a read last return an earlier version, and when was the version confirmed?
+    // For each version: when did a read last return an earlier version, and when was the version
+    // confirmed?
     let mut clusters: Vec<[EventTime; 2]> = Vec::with_capacity(by_confirmation.len());
     let (mut last_read, mut delta) = (0, min);
     for &version in by_confirmation {
         let b = &register.versions[version as usize];
         let shift = find_shift(last_read, b.confirmed);
         if shift > delta {
-            // A shift by `min_delta_before(a)` resolves the conflicts of `b` with all versions before `a`. A
-            // shift by `min_delta_from(a)` resolves the conflicts of `b` with `a` and all later versions.
-            let min_delta_before = |&[last_read, _]: &[EventTime; 2]| find_shift(last_read, b.confirmed);
-            let min_delta_from = |&[_, completion]: &[EventTime; 2]| find_shift(b.last_read, completion);
-            let movable = &clusters[clusters.partition_point(|&[_, completion]| completion < b.invoked)..];
+            // A shift by `min_delta_before(a)` resolves the conflicts of `b` with all versions
+            // before `a`. A shift by `min_delta_from(a)` resolves the conflicts of `b` with `a` and
+            // all later versions.
+            let min_delta_before =
+                |&[last_read, _]: &[EventTime; 2]| find_shift(last_read, b.confirmed);
+            let min_delta_from =
+                |&[_, completion]: &[EventTime; 2]| find_shift(b.last_read, completion);
+            let movable =
+                &clusters[clusters.partition_point(|&[_, completion]| completion < b.invoked)..];
             let split = movable.partition_point(|a| min_delta_before(a) < min_delta_from(a));
             let before = movable[..split].last().map_or(u64::MAX, min_delta_from);
-            delta = delta.max(movable.get(split).map_or(shift, min_delta_before).min(before));
+            delta = delta.max(
+                movable
+                    .get(split)
+                    .map_or(shift, min_delta_before)
+                    .min(before),
+            );
         }
         clusters.push([last_read, b.confirmed]);
         last_read = last_read.max(b.last_read);
@@ -227,7 +338,8 @@ fn find_min_atomicity_delta(register: &Timeline, by_confirmation: &[u32], min: u
     delta
 }
 
-/// Returns an upper bound on `k`. Tries several orders of the versions until the bound is at most `enough`.
+/// Returns an upper bound on `k`. Tries several orders of the versions until the bound is at most
+/// `enough`.
 fn find_upper_staleness_bound(register: &Timeline, by_confirmation: &[u32], enough: u64) -> u64 {
     let sorted_by = |moment: fn(&TimedVersion) -> EventTime| {
         let mut order = by_confirmation.to_vec();
@@ -241,25 +353,41 @@ fn find_upper_staleness_bound(register: &Timeline, by_confirmation: &[u32], enou
         &|| build_version_order_greedily(register, by_confirmation),
     ];
     orders.iter().fold(u64::MAX, |k, order| {
-        if k > enough { k.min(measure_staleness_in_order(register, by_confirmation, &order())) } else { k }
+        if k > enough {
+            k.min(measure_staleness_in_order(
+                register,
+                by_confirmation,
+                &order(),
+            ))
+        } else {
+            k
+        }
     })
 }
 
 /// If several versions may come next, appends the version with the earliest last read.
 fn build_version_order_greedily(register: &Timeline, by_confirmation: &[u32]) -> Vec<u32> {
     let versions = &register.versions;
-    let (mut order, mut is_placed) = (Vec::with_capacity(by_confirmation.len()), vec![false; versions.len()]);
+    let (mut order, mut is_placed) = (
+        Vec::with_capacity(by_confirmation.len()),
+        vec![false; versions.len()],
+    );
     let (mut waiting, mut candidates) = ((0..).zip(versions).peekable(), BinaryHeap::new());
     for &unplaced in by_confirmation {
         while !is_placed[unplaced as usize] {
-            // The version `unplaced` precedes every write that started after the version was confirmed.
+            // The version `unplaced` precedes every write that started after the version was
+            // confirmed.
             let confirmed = versions[unplaced as usize].confirmed;
-            while let Some((place, version)) = waiting.next_if(|(_, next)| next.invoked <= confirmed) {
+            while let Some((place, version)) =
+                waiting.next_if(|(_, next)| next.invoked <= confirmed)
+            {
                 if version.confirmed != NEVER {
                     candidates.push(Reverse((version.last_read, place)));
                 }
             }
-            let Some(Reverse((_, next))) = candidates.pop() else { break };
+            let Some(Reverse((_, next))) = candidates.pop() else {
+                break;
+            };
             is_placed[next as usize] = true;
             order.push(next);
         }
@@ -270,11 +398,14 @@ fn build_version_order_greedily(register: &Timeline, by_confirmation: &[u32]) ->
 /// Returns the smallest `k` for which each read returns one of the `k` newest versions in `order`.
 fn measure_staleness_in_order(register: &Timeline, by_confirmation: &[u32], order: &[u32]) -> u64 {
     let mut places = vec![0; register.versions.len()];
-    (0_u64..).zip(order).for_each(|(place, &version)| places[version as usize] = place);
+    (0_u64..)
+        .zip(order)
+        .for_each(|(place, &version)| places[version as usize] = place);
     let mut confirmed = by_confirmation.iter().peekable();
     let (mut latest, mut k) = (0, 1);
     for read in &register.reads {
-        let is_confirmed = |version: &&u32| register.versions[**version as usize].confirmed < read.invoked;
+        let is_confirmed =
+            |version: &&u32| register.versions[**version as usize].confirmed < read.invoked;
         while let Some(&version) = confirmed.next_if(is_confirmed) {
             latest = latest.max(places[version as usize]);
         }

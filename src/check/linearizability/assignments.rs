@@ -1,14 +1,18 @@
 //! Chooses the operations that the search tries next, for registers and locks.
 //!
-//! The search knows the effect of each operation in advance. An operation can require a value, and can assign
-//! a value. A value is *needed* while a remaining operation requires the value.
+//! The search knows the effect of each operation in advance. An operation can require a value, and
+//! can assign a value. A value is *needed* while a remaining operation requires the value.
 //!
 //! If the history is linearizable, at least one linearization obeys the following rules:
-//! * If the next operation can be a legal read, linearize the read first, because reads change nothing.
+//! * If the next operation can be a legal read, linearize the read first, because reads change
+//!   nothing.
 //! * Treat all values without remaining readers as one state, [`UNNEEDED`].
-//! * Before a write, replace the state by [`UNNEEDED`], because the write ignores the previous value.
-//! * If all remaining reads of a value can take effect now, linearize these reads directly after the write.
-//! * If the current value is never written again, linearize its completed reads before the next write.
+//! * Before a write, replace the state by [`UNNEEDED`], because the write ignores the previous
+//!   value.
+//! * If all remaining reads of a value can take effect now, linearize these reads directly after
+//!   the write.
+//! * If the current value is never written again, linearize its completed reads before the next
+//!   write.
 //! * Among equal enabled operations, start with the operation that returns first.
 //! * Linearize a pending write only if an enabled operation requires the written value.
 
@@ -27,7 +31,8 @@ pub(crate) const STATES_MAX: usize = 16;
 
 const UNNEEDED: StateId = u32::MAX - 1;
 
-/// The operation requires the state `guard`, and leaves the new state `leaves`. Both can be [`NONE`].
+/// The operation requires the state `guard`, and leaves the new state `leaves`. Both can be
+/// [`NONE`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct RegisterChange {
     guard: StateId,
@@ -44,42 +49,59 @@ pub(crate) struct RegisterSearchRules {
     pending: Vec<RegisterChange>,
     /// Lists the pending writes of values that other pending operations require.
     pending_writes_for_pending: Vec<u32>,
-    /// Lists the reads, grouped by value. Reads of the same value are sorted by the time of their return.
+    /// Lists the reads, grouped by value. Reads of the same value are sorted by the time of their
+    /// return.
     readers: Vec<u32>,
     /// The readers of the value `v` start at `readers[readers_start[v]]`.
     readers_start: Vec<u32>,
     is_linearized: Vec<bool>,
-    /// For each value, counts the completed operations that require the value and are not linearized yet.
+    /// For each value, counts the completed operations that require the value and are not
+    /// linearized yet.
     readers_left: Vec<u32>,
     /// For each value, counts the remaining compare-and-set operations that expect the value.
     updates_left: Vec<u32>,
     /// For each value, counts the writes that are not linearized yet, including pending writes.
     writes_left: Vec<u32>,
-    /// For each value, counts the reads that can take effect next. All counts are 0 before each search step.
+    /// For each value, counts the reads that can take effect next. All counts are 0 before each
+    /// search step.
     enabled_readers: Vec<u32>,
     /// The search tries the move with the lowest rank first.
     ranked: Vec<(u32, SearchMove, StateId)>,
 }
 
-/// The rank of a search move is the index of a completed operation, or a constant such as [`RANK_PENDING`].
+/// The rank of a search move is the index of a completed operation, or a constant such as
+/// [`RANK_PENDING`].
 const RANK_UNREAD: u32 = u32::MAX - 2;
 const RANK_PENDING: u32 = u32::MAX - 1;
 const RANK_TO_UNNEEDED: u32 = u32::MAX;
 
 impl RegisterSearchRules {
     pub(super) fn new(partition: &HistoryPartition) -> Self {
-        let crashed = partition.entries.iter().filter(|entry| entry.ret == NEVER).copied().collect();
-        RegisterSearchRules { value_count: partition.states.len(), crashed, ..RegisterSearchRules::default() }
+        let crashed = partition
+            .entries
+            .iter()
+            .filter(|entry| entry.ret == NEVER)
+            .copied()
+            .collect();
+        RegisterSearchRules {
+            value_count: partition.states.len(),
+            crashed,
+            ..RegisterSearchRules::default()
+        }
     }
 
-    /// Unless `guard` is [`NONE`], the last operation of the prefix is legal only in the state `guard`.
+    /// Unless `guard` is [`NONE`], the last operation of the prefix is legal only in the state
+    /// `guard`.
     pub(super) fn start_search(
         &mut self,
         chronology: &SortedEvents,
         length: usize,
         guard: StateId,
     ) -> DepthFirstSearch {
-        let effect = |entry: &OperationEntry| RegisterChange { guard: entry.guard, leaves: entry.leaves };
+        let effect = |entry: &OperationEntry| RegisterChange {
+            guard: entry.guard,
+            leaves: entry.leaves,
+        };
         let (done, later) = chronology.done.split_at(length);
         let mut completed: Vec<RegisterChange> = done.iter().map(effect).collect();
         if let Some(last) = completed.last_mut().filter(|_| guard != NONE) {
@@ -87,7 +109,11 @@ impl RegisterSearchRules {
         }
         let end = done.last().map_or(0, |last| last.ret);
         let open = later.iter().filter(|entry| entry.leaves != NONE);
-        let open = self.crashed.iter().chain(open).filter(|entry| entry.call < end);
+        let open = self
+            .crashed
+            .iter()
+            .chain(open)
+            .filter(|entry| entry.call < end);
         let mut pending = open.map(|entry| (effect(entry), entry.call)).collect();
         let value_count = self.value_count;
         prune_pending(&mut pending, &completed, value_count);
@@ -95,11 +121,18 @@ impl RegisterSearchRules {
 
         let zeros = || vec![0; value_count];
         let crashed = std::mem::take(&mut self.crashed);
-        *self = RegisterSearchRules { value_count, crashed, completed, pending, ..Default::default() };
+        *self = RegisterSearchRules {
+            value_count,
+            crashed,
+            completed,
+            pending,
+            ..Default::default()
+        };
         self.is_linearized = vec![false; length];
         (self.readers_left, self.updates_left) = (zeros(), zeros());
         (self.writes_left, self.enabled_readers) = (zeros(), zeros());
-        (0..length as u32).for_each(|index| self.update_operation_counts(SearchMove::Completed(index), true));
+        (0..length as u32)
+            .for_each(|index| self.update_operation_counts(SearchMove::Completed(index), true));
         self.build_reader_index();
         for (class, calls) in (0..).zip(&calls) {
             let RegisterChange { guard, leaves } = self.pending[class as usize];
@@ -112,13 +145,30 @@ impl RegisterSearchRules {
     }
 
     /// Omits values that were overwritten before the last operation of the prefix was called.
-    pub(super) fn find_possible_states(&self, chronology: &SortedEvents, length: usize) -> Vec<StateId> {
+    pub(super) fn find_possible_states(
+        &self,
+        chronology: &SortedEvents,
+        length: usize,
+    ) -> Vec<StateId> {
         let last = chronology.done[length - 1];
         let overwrites = |entry: &&OperationEntry| entry.leaves != NONE && entry.ret < last.call;
-        let overwritten = chronology.done[..length].iter().filter(overwrites).map(|entry| entry.call).max();
-        let is_possible = |entry: &&OperationEntry| entry.call < last.ret && Some(entry.ret) > overwritten;
-        let writes = chronology.done.iter().chain(&self.crashed).filter(is_possible);
-        let states = overwritten.is_none().then_some(0).into_iter().chain(writes.map(|entry| entry.leaves));
+        let overwritten = chronology.done[..length]
+            .iter()
+            .filter(overwrites)
+            .map(|entry| entry.call)
+            .max();
+        let is_possible =
+            |entry: &&OperationEntry| entry.call < last.ret && Some(entry.ret) > overwritten;
+        let writes = chronology
+            .done
+            .iter()
+            .chain(&self.crashed)
+            .filter(is_possible);
+        let states = overwritten
+            .is_none()
+            .then_some(0)
+            .into_iter()
+            .chain(writes.map(|entry| entry.leaves));
         let mut possible: Vec<StateId> = Vec::new();
         for state in states.filter(|&state| state != NONE && state != last.guard) {
             if possible.len() < STATES_MAX && !possible.contains(&state) {
@@ -180,9 +230,12 @@ impl RegisterSearchRules {
             }
         }
         for step in before..search.path.steps.len() {
-            let SearchMove::Completed(write) = search.path.steps[step] else { continue };
+            let SearchMove::Completed(write) = search.path.steps[step] else {
+                continue;
+            };
             let value = self.completed[write as usize].leaves;
-            // If several writes assign the same value, place the reads of the value after the first of these writes.
+            // If several writes assign the same value, place the reads of the value after the first
+            // of these writes.
             if std::mem::take(&mut self.enabled_readers[value as usize]) > 0 {
                 self.linearize_reads(search, enabled, value);
             }
@@ -214,7 +267,8 @@ impl RegisterSearchRules {
             let RegisterChange { guard, leaves } = self.completed[operation as usize];
             if guard == NONE && self.is_first_of_equal_operations(operation, enabled) {
                 let rank = self.find_first_reader(leaves, search.first).min(operation);
-                self.ranked.push((rank, SearchMove::Completed(operation), leaves));
+                self.ranked
+                    .push((rank, SearchMove::Completed(operation), leaves));
             }
         }
         if self.pending.is_empty() {
@@ -227,13 +281,17 @@ impl RegisterSearchRules {
             if demanded == NONE || enabled.iter().any(is_repeated) {
                 continue;
             }
-            if let Ok(class) = self.pending.binary_search(&RegisterChange { guard: NONE, leaves: demanded }) {
+            if let Ok(class) = self.pending.binary_search(&RegisterChange {
+                guard: NONE,
+                leaves: demanded,
+            }) {
                 self.add_search_move_for_pending_write(search, class as u32);
             }
         }
         for index in 0..self.pending_writes_for_pending.len() {
             let class = self.pending_writes_for_pending[index];
-            // `ranked` already contains the pending writes of values that an enabled operation requires.
+            // `ranked` already contains the pending writes of values that an enabled operation
+            // requires.
             if self.enabled_readers[self.pending[class as usize].leaves as usize] == 0 {
                 self.add_search_move_for_pending_write(search, class);
             }
@@ -241,14 +299,21 @@ impl RegisterSearchRules {
     }
 
     fn add_search_moves_for_cas(&mut self, search: &DepthFirstSearch, state: StateId) {
-        // If no remaining operation writes `state` again, all reads of `state` must precede the next `cas`.
-        let is_final = self.writes_left[state as usize] == 0 || is_bug_planted("never restore a value");
-        let readers = if is_final { self.readers_left[state as usize] } else { 0 };
+        // If no remaining operation writes `state` again, all reads of `state` must precede the
+        // next `cas`.
+        let is_final =
+            self.writes_left[state as usize] == 0 || is_bug_planted("never restore a value");
+        let readers = if is_final {
+            self.readers_left[state as usize]
+        } else {
+            0
+        };
         if readers <= 1 {
             for &operation in &search.enabled {
                 let RegisterChange { guard, leaves } = self.completed[operation as usize];
                 if guard == state && self.is_first_of_equal_operations(operation, &search.enabled) {
-                    self.ranked.push((operation, SearchMove::Completed(operation), leaves));
+                    self.ranked
+                        .push((operation, SearchMove::Completed(operation), leaves));
                 }
             }
         }
@@ -257,7 +322,11 @@ impl RegisterSearchRules {
                 self.add_search_move_for_pending_write(search, class as u32);
             }
             if !is_bug_planted("never overwrite a needed value") {
-                self.ranked.push((RANK_TO_UNNEEDED, SearchMove::Jump(search.linearized), UNNEEDED));
+                self.ranked.push((
+                    RANK_TO_UNNEEDED,
+                    SearchMove::Jump(search.linearized),
+                    UNNEEDED,
+                ));
             }
         }
     }
@@ -276,15 +345,24 @@ impl RegisterSearchRules {
         };
         let is_equal = |&operation: &u32| self.completed[operation as usize] == effect;
         if has_reader() && !search.enabled.iter().any(is_equal) {
-            self.ranked.push((RANK_PENDING, SearchMove::Pending(class), effect.leaves));
+            self.ranked
+                .push((RANK_PENDING, SearchMove::Pending(class), effect.leaves));
         }
     }
 
     fn is_first_of_equal_operations(&self, operation: u32, enabled: &[u32]) -> bool {
         let effect = |operation: u32| self.completed[operation as usize];
         let is_last = is_bug_planted("prefer the last of equal operations");
-        let is_sooner = |other: u32| if is_last { other > operation } else { other < operation };
-        !enabled.iter().any(|&other| is_sooner(other) && effect(other) == effect(operation))
+        let is_sooner = |other: u32| {
+            if is_last {
+                other > operation
+            } else {
+                other < operation
+            }
+        };
+        !enabled
+            .iter()
+            .any(|&other| is_sooner(other) && effect(other) == effect(operation))
     }
 
     /// Returns [`RANK_UNREAD`] if no operation requires `value`.
@@ -292,13 +370,19 @@ impl RegisterSearchRules {
         let reader_start = |value: usize| self.readers_start[value] as usize;
         let readers = &self.readers[reader_start(value as usize)..reader_start(value as usize + 1)];
         let from = readers.partition_point(|&operation| operation < first);
-        let left = readers[from..].iter().find(|&&operation| !self.is_linearized[operation as usize]);
+        let left = readers[from..]
+            .iter()
+            .find(|&&operation| !self.is_linearized[operation as usize]);
         left.copied().unwrap_or(RANK_UNREAD)
     }
 }
 
 impl OperationChooser for RegisterSearchRules {
-    fn linearize_operations_without_branching(&mut self, search: &mut DepthFirstSearch, enabled: &[u32]) {
+    fn linearize_operations_without_branching(
+        &mut self,
+        search: &mut DepthFirstSearch,
+        enabled: &[u32],
+    ) {
         if search.state != UNNEEDED {
             let ignores_pending = is_bug_planted("forget the needs of pending operations");
             let is_read = self.readers_left[search.state as usize] > 0;
@@ -326,7 +410,10 @@ impl OperationChooser for RegisterSearchRules {
             self.update_read_counts_per_value(&search.enabled, |count| *count = 0);
         }
         self.ranked.sort_unstable_by(|a, b| b.cmp(a));
-        search.path.moves.extend(self.ranked.iter().map(|&(_, next, state)| (next, state)));
+        search
+            .path
+            .moves
+            .extend(self.ranked.iter().map(|&(_, next, state)| (next, state)));
         true
     }
 
@@ -339,7 +426,10 @@ impl OperationChooser for RegisterSearchRules {
                 self.completed[operation as usize]
             }
             // The counts of readers exclude pending operations.
-            SearchMove::Pending(class) => RegisterChange { guard: NONE, ..self.pending[class as usize] },
+            SearchMove::Pending(class) => RegisterChange {
+                guard: NONE,
+                ..self.pending[class as usize]
+            },
             SearchMove::Jump(_) => return,
         };
         if guard != NONE {
@@ -358,19 +448,28 @@ impl OperationChooser for RegisterSearchRules {
             return;
         }
         let is_value_needed = |class: usize| self.has_remaining_readers(self.pending[class].leaves);
-        search.cache.filter_pending_operations(&mut search.linearized, is_value_needed);
+        search
+            .cache
+            .filter_pending_operations(&mut search.linearized, is_value_needed);
     }
 }
 
-/// Removes pending writes of values that no operation reads, and pending writes that can never take effect.
-fn prune_pending(pending: &mut Vec<(RegisterChange, u32)>, completed: &[RegisterChange], values: usize) {
+/// Removes pending writes of values that no operation reads, and pending writes that can never take
+/// effect.
+fn prune_pending(
+    pending: &mut Vec<(RegisterChange, u32)>,
+    completed: &[RegisterChange],
+    values: usize,
+) {
     let mut before = usize::MAX;
     while !pending.is_empty() && pending.len() < before {
         before = pending.len();
         let (mut is_demanded, mut is_left) = (vec![false; values], vec![false; values]);
         is_left[0] = true;
         let ignores_pending = is_bug_planted("discard sources of pending operations");
-        let effects = completed.iter().chain(pending.iter().map(|(effect, _)| effect));
+        let effects = completed
+            .iter()
+            .chain(pending.iter().map(|(effect, _)| effect));
         for (index, &RegisterChange { guard, leaves }) in effects.enumerate() {
             if guard != NONE && (index < completed.len() || !ignores_pending) {
                 is_demanded[guard as usize] = true;
@@ -380,7 +479,8 @@ fn prune_pending(pending: &mut Vec<(RegisterChange, u32)>, completed: &[Register
             }
         }
         let can_happen = |guard: StateId| guard == NONE || is_left[guard as usize];
-        pending.retain(|(effect, _)| is_demanded[effect.leaves as usize] && can_happen(effect.guard));
+        pending
+            .retain(|(effect, _)| is_demanded[effect.leaves as usize] && can_happen(effect.guard));
     }
 }
 

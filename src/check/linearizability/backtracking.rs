@@ -13,8 +13,9 @@ pub(crate) enum SearchResult {
     OutOfMemory,
 }
 
-/// Stores the steps to the current search configuration, and the untried search moves. The search can undo
-/// steps of type `S`. The search cannot undo changes to a value of type `C`, so each branch stores a copy.
+/// Stores the steps to the current search configuration, and the untried search moves. The search
+/// can undo steps of type `S`. The search cannot undo changes to a value of type `C`, so each
+/// branch stores a copy.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct SearchPath<S, M, C> {
     pub(crate) steps: Vec<S>,
@@ -26,11 +27,16 @@ pub(crate) struct SearchPath<S, M, C> {
 impl<S, M, C: Copy> SearchPath<S, M, C> {
     pub(crate) fn new(steps: usize) -> Self {
         let (moves, branches) = (Vec::with_capacity(2 * steps), Vec::with_capacity(steps + 1));
-        SearchPath { steps: Vec::with_capacity(steps), moves, branches }
+        SearchPath {
+            steps: Vec::with_capacity(steps),
+            moves,
+            branches,
+        }
     }
 
     pub(crate) fn start_search_branch(&mut self, configuration: C) {
-        self.branches.push((configuration, self.steps.len(), self.moves.len()));
+        self.branches
+            .push((configuration, self.steps.len(), self.moves.len()));
     }
 
     /// Undoes all steps since the last branch with an untried search move, and returns the move.
@@ -58,7 +64,8 @@ pub(crate) struct CacheEntry {
     pub(crate) state: StateId,
     /// The number of the set of enabled operations, from [`SearchCache::assign_operation_set_id`].
     pub(crate) enabled: u64,
-    /// The set of linearized pending operations. In a free slot of the cache, `pending` is [`NONE`].
+    /// The set of linearized pending operations. In a free slot of the cache, `pending` is
+    /// [`NONE`].
     pub(crate) pending: PendingSetId,
 }
 
@@ -77,11 +84,15 @@ const SLOTS_MIN: usize = 64;
 const SLOTS_OF_SMALL_SET: usize = 4_096;
 
 impl VisitedConfigurations {
-    /// Adds `new`, unless `seen` returns true for a visited configuration. Returns true if `new` was added.
+    /// Adds `new`, unless `seen` returns true for a visited configuration. Returns true if `new`
+    /// was added.
     fn insert_if_new(&mut self, new: CacheEntry, seen: impl Fn(&CacheEntry) -> bool) -> bool {
         let mask = self.slots.len() - 1;
         let mut digest = Digest::new();
-        digest.hash_u64_pair(new.enabled, u64::from(new.first) << 32 | u64::from(new.state));
+        digest.hash_u64_pair(
+            new.enabled,
+            u64::from(new.first) << 32 | u64::from(new.state),
+        );
         let mut place = digest.value() as usize & mask;
         while self.slots[place].pending != NONE {
             if seen(&self.slots[place]) {
@@ -96,13 +107,25 @@ impl VisitedConfigurations {
 
     /// While the hash table grows, the budget counts the memory of the old and of the new table.
     fn grow_hash_table(&mut self, budget: &mut Budget) -> bool {
-        let factor = if self.slots.len() < SLOTS_OF_SMALL_SET { 4 } else { 2 };
-        let (bytes, count) = (self.reserved_bytes(), (factor * self.slots.len()).max(SLOTS_MIN));
+        let factor = if self.slots.len() < SLOTS_OF_SMALL_SET {
+            4
+        } else {
+            2
+        };
+        let (bytes, count) = (
+            self.reserved_bytes(),
+            (factor * self.slots.len()).max(SLOTS_MIN),
+        );
         if !budget.reserve_memory((count * size_of::<CacheEntry>()) as u64) {
             return false;
         }
         self.len = 0;
-        let free = CacheEntry { first: 0, state: 0, enabled: 0, pending: NONE };
+        let free = CacheEntry {
+            first: 0,
+            state: 0,
+            enabled: 0,
+            pending: NONE,
+        };
         let old = std::mem::replace(&mut self.slots, vec![free; count]);
         for entry in old.iter().filter(|entry| entry.pending != NONE) {
             self.insert_if_new(*entry, |_| false);
@@ -120,12 +143,13 @@ impl VisitedConfigurations {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct SearchCache {
     visited: VisitedConfigurations,
-    /// In a set of pending operations, each number has the form `class << 32 | count`. The numbers are in
-    /// ascending order.
+    /// In a set of pending operations, each number has the form `class << 32 | count`. The numbers
+    /// are in ascending order.
     sets: Vec<Box<[u64]>>,
     numbers: HashTable<Box<[u64]>, u32>,
     elements_bytes: usize,
-    /// Counts the bytes of `sets` and `numbers`, including bytes that the budget has not reserved yet.
+    /// Counts the bytes of `sets` and `numbers`, including bytes that the budget has not reserved
+    /// yet.
     sets_bytes: u64,
     reserved: u64,
 }
@@ -134,7 +158,10 @@ impl SearchCache {
     pub(crate) const NO_PENDING: PendingSetId = 0;
 
     pub(crate) fn new() -> Self {
-        SearchCache { sets: vec![Box::default()], ..SearchCache::default() }
+        SearchCache {
+            sets: vec![Box::default()],
+            ..SearchCache::default()
+        }
     }
 
     fn find_or_add_operation_set(&mut self, set: Box<[u64]>) -> u32 {
@@ -150,12 +177,17 @@ impl SearchCache {
         self.sets.push(set.clone());
         self.numbers.insert(set, number);
         let vector = self.sets.capacity() * size_of::<Box<[u64]>>();
-        self.sets_bytes = (self.elements_bytes + vector + self.numbers.estimate_peak_bytes(1)) as u64;
+        self.sets_bytes =
+            (self.elements_bytes + vector + self.numbers.estimate_peak_bytes(1)) as u64;
         number
     }
 
     /// Returns a number that identifies the set `slots`. Every slot must be less than `limit`.
-    pub(crate) fn assign_operation_set_id(&mut self, slots: impl Iterator<Item = u32>, limit: usize) -> u64 {
+    pub(crate) fn assign_operation_set_id(
+        &mut self,
+        slots: impl Iterator<Item = u32>,
+        limit: usize,
+    ) -> u64 {
         if limit <= 64 {
             return slots.fold(0, |set, slot| set | 1 << slot);
         }
@@ -167,7 +199,9 @@ impl SearchCache {
     pub(crate) fn count_pending_operations(&self, set: PendingSetId, class: u32) -> u32 {
         let (set, class) = (&self.sets[set as usize], u64::from(class));
         let element = set.get(set.partition_point(|&element| element >> 32 < class));
-        element.filter(|&element| element >> 32 == class).map_or(0, |&element| element as u32)
+        element
+            .filter(|&element| element >> 32 == class)
+            .map_or(0, |&element| element as u32)
     }
 
     pub(crate) fn add_pending_operation(&mut self, set: PendingSetId, class: u32) -> PendingSetId {
@@ -180,7 +214,11 @@ impl SearchCache {
         self.find_or_add_operation_set(set.into())
     }
 
-    pub(crate) fn filter_pending_operations(&mut self, set: &mut PendingSetId, keep: impl Fn(usize) -> bool) {
+    pub(crate) fn filter_pending_operations(
+        &mut self,
+        set: &mut PendingSetId,
+        keep: impl Fn(usize) -> bool,
+    ) {
         let elements = self.sets[*set as usize].iter();
         let is_kept = |&&element: &&u64| keep((element >> 32) as usize);
         if !elements.clone().all(|element| is_kept(&element)) {
@@ -189,10 +227,12 @@ impl SearchCache {
         }
     }
 
-    /// Returns false if the search can skip the configuration `new`, or `None` if no memory is left.
+    /// Returns false if the search can skip the configuration `new`, or `None` if no memory is
+    /// left.
     ///
-    /// The search never visits equal configurations twice. It also skips `new` if a visited configuration differs
-    /// only because fewer pending operations are linearized: that one allows every linearization that `new` allows.
+    /// The search never visits equal configurations twice. It also skips `new` if a visited
+    /// configuration differs only because fewer pending operations are linearized: that one allows
+    /// every linearization that `new` allows.
     pub(crate) fn mark_as_visited(&mut self, new: CacheEntry, budget: &mut Budget) -> Option<bool> {
         let has_memory = budget.adjust_memory_reservation(&mut self.reserved, self.sets_bytes);
         let is_full = 4 * (self.visited.len + 1) > 3 * self.visited.slots.len();
@@ -201,17 +241,28 @@ impl SearchCache {
         }
         let sets = &self.sets;
         let covers = |other: &CacheEntry| {
-            let is_subset = || is_subset_of(&sets[other.pending as usize], &sets[new.pending as usize]);
-            CacheEntry { pending: new.pending, ..*other } == new && (*other == new || is_subset())
+            let is_subset =
+                || is_subset_of(&sets[other.pending as usize], &sets[new.pending as usize]);
+            CacheEntry {
+                pending: new.pending,
+                ..*other
+            } == new
+                && (*other == new || is_subset())
         };
         Some(self.visited.insert_if_new(new, covers))
     }
 
     /// Clears the cache, except for the sets of pending operations in `ids`, which get new IDs.
-    pub(crate) fn clear<'s>(&mut self, ids: impl Iterator<Item = &'s mut PendingSetId>, budget: &mut Budget) {
+    pub(crate) fn clear<'s>(
+        &mut self,
+        ids: impl Iterator<Item = &'s mut PendingSetId>,
+        budget: &mut Budget,
+    ) {
         budget.release_memory(self.bytes());
         let before = std::mem::replace(self, SearchCache::new());
-        ids.for_each(|set| *set = self.find_or_add_operation_set(before.sets[*set as usize].clone()));
+        ids.for_each(|set| {
+            *set = self.find_or_add_operation_set(before.sets[*set as usize].clone())
+        });
     }
 
     pub(crate) fn bytes(&self) -> u64 {
@@ -234,19 +285,36 @@ mod tests {
     #[test]
     fn cache_rejects_redundant_search_states() {
         let set = |counts: &[(u64, u64)]| {
-            counts.iter().map(|(class, count)| class << 32 | count).collect::<Vec<_>>()
+            counts
+                .iter()
+                .map(|(class, count)| class << 32 | count)
+                .collect::<Vec<_>>()
         };
         assert!(is_subset_of(&[], &set(&[(1, 1)])));
-        assert!(is_subset_of(&set(&[(1, 1), (4, 2)]), &set(&[(0, 1), (1, 1), (4, 3)])));
+        assert!(is_subset_of(
+            &set(&[(1, 1), (4, 2)]),
+            &set(&[(0, 1), (1, 1), (4, 3)])
+        ));
         assert!(!is_subset_of(&set(&[(1, 2)]), &set(&[(1, 1)])));
-        assert!(!is_subset_of(&set(&[(1, 1), (2, 1)]), &set(&[(1, 1), (3, 1)])));
+        assert!(!is_subset_of(
+            &set(&[(1, 1), (2, 1)]),
+            &set(&[(1, 1), (3, 1)])
+        ));
         let mut cache = SearchCache::new();
         let budget = &mut Budget::UNLIMITED.clone();
         let enabled = cache.assign_operation_set_id([3, 5].into_iter(), 64);
-        let entry = |pending| CacheEntry { first: 0, state: 0, enabled, pending };
+        let entry = |pending| CacheEntry {
+            first: 0,
+            state: 0,
+            enabled,
+            pending,
+        };
         let one = cache.add_pending_operation(SearchCache::NO_PENDING, 0);
         let two = cache.add_pending_operation(one, 0);
-        assert_eq!([0, 1].map(|class| cache.count_pending_operations(two, class)), [2, 0]);
+        assert_eq!(
+            [0, 1].map(|class| cache.count_pending_operations(two, class)),
+            [2, 0]
+        );
         let mut kept = two;
         cache.filter_pending_operations(&mut kept, |_| false);
         assert_eq!(kept, SearchCache::NO_PENDING);
@@ -259,13 +327,20 @@ mod tests {
     fn memory_of_shared_set_is_counted_once() {
         let (mut cache, mut budget) = (SearchCache::new(), Budget::new(0, 1 << 17));
         let set = cache.find_or_add_operation_set((0..100).map(|class| class << 32 | 1).collect());
-        let entry = |first| CacheEntry { first, state: 0, enabled: 0, pending: set };
+        let entry = |first| CacheEntry {
+            first,
+            state: 0,
+            enabled: 0,
+            pending: set,
+        };
         assert_eq!(
             cache.mark_as_visited(entry(0), &mut Budget::new(0, 1_600)),
             None,
             "the set needs more memory"
         );
-        assert!((0..1_000).all(|first| cache.mark_as_visited(entry(first), &mut budget) == Some(true)));
+        assert!(
+            (0..1_000).all(|first| cache.mark_as_visited(entry(first), &mut budget) == Some(true))
+        );
         let (mut kept, paid) = ([set], cache.bytes());
         cache.clear(kept.iter_mut(), &mut budget);
         assert_eq!(budget, Budget::new(0, 1 << 17), "{paid} bytes are released");
@@ -283,7 +358,12 @@ mod tests {
     #[test]
     fn search_cache_reserves_its_memory() {
         let (mut cache, mut budget) = (SearchCache::new(), Budget::new(0, 1 << 20));
-        let entry = |i: u32| CacheEntry { first: i, state: i % 7, enabled: u64::from(i) << 32, pending: 0 };
+        let entry = |i: u32| CacheEntry {
+            first: i,
+            state: i % 7,
+            enabled: u64::from(i) << 32,
+            pending: 0,
+        };
         assert!((0..5_000).all(|i| cache.mark_as_visited(entry(i), &mut budget) == Some(true)));
         assert!((0..5_000).all(|i| cache.mark_as_visited(entry(i), &mut budget) == Some(false)));
         assert_eq!(cache.bytes(), 8_192 * 24);

@@ -7,15 +7,16 @@ use crate::check::partition::{NEVER, OperationEntry};
 pub(crate) struct SortedEvents {
     /// The operations are sorted by the time of their return.
     pub done: Vec<OperationEntry>,
-    /// Lists the events by time. The call of `done[i]` has the number `2 * i`, and the return has the number
-    /// `2 * i + 1`.
+    /// Lists the events by time. The call of `done[i]` has the number `2 * i`, and the return has
+    /// the number `2 * i + 1`.
     pub order: Vec<u32>,
 }
 
 impl SortedEvents {
     pub(crate) fn new(entries: &[OperationEntry], end: u32) -> Self {
         let returned = (0..).zip(entries).filter(|(_, entry)| entry.ret != NEVER);
-        let timed = returned.flat_map(|(index, entry)| [(entry.call, 2 * index), (entry.ret, 2 * index + 1)]);
+        let timed = returned
+            .flat_map(|(index, entry)| [(entry.call, 2 * index), (entry.ret, 2 * index + 1)]);
         let mut order = vec![NONE; end as usize];
         timed.for_each(|(time, event)| order[time as usize] = event);
         order.retain(|&event| event != NONE);
@@ -26,12 +27,15 @@ impl SortedEvents {
             ranks[event as usize / 2] = done.len() as u32;
             done.push(entries[event as usize / 2]);
         }
-        order.iter_mut().for_each(|event| *event = 2 * ranks[*event as usize / 2] + *event % 2);
+        order
+            .iter_mut()
+            .for_each(|event| *event = 2 * ranks[*event as usize / 2] + *event % 2);
         SortedEvents { done, order }
     }
 }
 
-/// The list contains the calls and returns of all operations that are not linearized yet (Lowe 2017).
+/// The list contains the calls and returns of all operations that are not linearized yet (Lowe
+/// 2017).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EventList {
     next: Vec<u32>,
@@ -39,12 +43,15 @@ pub(crate) struct EventList {
 }
 
 impl EventList {
-    /// `count` is the number of operations. The events `2 * i` and `2 * i + 1` are the call and the return of
-    /// operation `i`.
+    /// `count` is the number of operations. The events `2 * i` and `2 * i + 1` are the call and the
+    /// return of operation `i`.
     pub(crate) fn new(events: impl Iterator<Item = u32>, count: usize) -> Self {
         // `head` connects the last event of the circular list to the first event.
         let head = 2 * count as u32;
-        let mut list = EventList { next: vec![head; 2 * count + 1], previous: vec![head; 2 * count + 1] };
+        let mut list = EventList {
+            next: vec![head; 2 * count + 1],
+            previous: vec![head; 2 * count + 1],
+        };
         let mut last = head;
         for event in events.chain([head]) {
             list.next[last as usize] = event;
@@ -54,7 +61,8 @@ impl EventList {
         list
     }
 
-    /// Lists the operations that can take effect next. Returns the operation with the earliest return event.
+    /// Lists the operations that can take effect next. Returns the operation with the earliest
+    /// return event.
     pub(crate) fn find_enabled_operations(&self, enabled: &mut Vec<u32>) -> Option<u32> {
         enabled.clear();
         let head = self.next.len() as u32 - 1;
@@ -93,7 +101,13 @@ mod tests {
 
     #[test]
     fn operations_are_sorted_by_return_time() {
-        let entry = |call, ret, source| OperationEntry { call, ret, guard: 0, leaves: 0, source };
+        let entry = |call, ret, source| OperationEntry {
+            call,
+            ret,
+            guard: 0,
+            leaves: 0,
+            source,
+        };
         let entries = [entry(0, 4, 7), entry(1, NEVER, 8), entry(2, 3, 9)];
         let SortedEvents { done, order } = SortedEvents::new(&entries, 5);
         assert_eq!(done, [entries[2], entries[0]]);
@@ -105,15 +119,27 @@ mod tests {
         // Operation 1 overlaps with operations 0 and 2.
         let mut list = EventList::new([0, 2, 1, 4, 3, 5].into_iter(), 3);
         let mut enabled = Vec::new();
-        assert_eq!((list.find_enabled_operations(&mut enabled), &enabled[..]), (Some(0), &[0, 1][..]));
+        assert_eq!(
+            (list.find_enabled_operations(&mut enabled), &enabled[..]),
+            (Some(0), &[0, 1][..])
+        );
         list.remove(0);
-        assert_eq!((list.find_enabled_operations(&mut enabled), &enabled[..]), (Some(1), &[1, 2][..]));
+        assert_eq!(
+            (list.find_enabled_operations(&mut enabled), &enabled[..]),
+            (Some(1), &[1, 2][..])
+        );
         list.remove(2);
         list.remove(1);
-        assert_eq!((list.find_enabled_operations(&mut enabled), &enabled[..]), (None, &[][..]));
+        assert_eq!(
+            (list.find_enabled_operations(&mut enabled), &enabled[..]),
+            (None, &[][..])
+        );
         for operation in [1, 2, 0] {
             list.reinsert_operation(operation);
         }
-        assert_eq!((list.find_enabled_operations(&mut enabled), &enabled[..]), (Some(0), &[0, 1][..]));
+        assert_eq!(
+            (list.find_enabled_operations(&mut enabled), &enabled[..]),
+            (Some(0), &[0, 1][..])
+        );
     }
 }

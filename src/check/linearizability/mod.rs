@@ -6,9 +6,10 @@
 //! client 2              |--read 2--|  |-read 2-|
 //! ```
 //!
-//! If the history is not linearizable, the search checks prefixes to find the first impossible operation.
-//! Every prefix of a linearizable history is linearizable, so the search can use bisection. A *pending*
-//! operation returns after the end of the prefix, or never. A linearization can omit pending operations.
+//! If the history is not linearizable, the search checks prefixes to find the first impossible
+//! operation. Every prefix of a linearizable history is linearizable, so the search can use
+//! bisection. A *pending* operation returns after the end of the prefix, or never. A linearization
+//! can omit pending operations.
 
 mod assignments;
 mod backtracking;
@@ -27,7 +28,9 @@ use search::{DepthFirstSearch, GeneralSearchRules};
 
 use super::automaton::{NONE, StateId};
 use super::partition::OperationEntry;
-use super::partition_check::{ImpossibleOperation, MAYBE_NOT_FIRST, PerObjectResult, Progress, Verbosity};
+use super::partition_check::{
+    ImpossibleOperation, MAYBE_NOT_FIRST, PerObjectResult, Progress, Verbosity,
+};
 use super::{Budget, CheckInput, Verdict};
 
 #[derive(Clone, Debug)]
@@ -54,33 +57,69 @@ enum SearchPhase {
     /// Decides whether the checked prefix is linearizable.
     Decide,
     /// Finds the shortest prefix that is not linearizable. [`choose_length`] explains `stride`.
-    Locate { possible: usize, impossible: usize, stride: usize },
+    Locate {
+        possible: usize,
+        impossible: usize,
+        stride: usize,
+    },
     /// Finds the states that the object can have before the first impossible operation.
-    FindStates { impossible: usize, candidates: Vec<StateId>, states: Vec<StateId> },
+    FindStates {
+        impossible: usize,
+        candidates: Vec<StateId>,
+        states: Vec<StateId>,
+    },
 }
 
 impl LinearizationSearch {
     /// Checks only the operations that returned before the event with the index `horizon`.
-    pub(crate) fn new(case: &CheckInput, place: usize, question: Verbosity, horizon: Option<usize>) -> Self {
+    pub(crate) fn new(
+        case: &CheckInput,
+        place: usize,
+        question: Verbosity,
+        horizon: Option<usize>,
+    ) -> Self {
         let partition = &case.partitions[place];
         let chronology = SortedEvents::new(&partition.entries, partition.end);
         let done = &chronology.done;
-        let is_before = |entry: &OperationEntry| case.operations[entry.source as usize].returned < horizon;
-        let length = if horizon.is_some() { done.partition_point(is_before) } else { done.len() };
-        let refuted = horizon.and_then(|_| case.find_impossible_results().find_invalid_operation(place));
-        let is_refuted = refuted.is_some_and(|operation| case.operations[operation].returned == horizon);
+        let is_before =
+            |entry: &OperationEntry| case.operations[entry.source as usize].returned < horizon;
+        let length = if horizon.is_some() {
+            done.partition_point(is_before)
+        } else {
+            done.len()
+        };
+        let refuted =
+            horizon.and_then(|_| case.find_impossible_results().find_invalid_operation(place));
+        let is_refuted =
+            refuted.is_some_and(|operation| case.operations[operation].returned == horizon);
         let mut rules = if partition.computes {
             SearchStrategy::AnyModel(GeneralSearchRules::new(case, partition, &chronology))
         } else {
             SearchStrategy::Register(RegisterSearchRules::new(partition))
         };
         let search = rules.start_search(&chronology, length, NONE);
-        LinearizationSearch { chronology, rules, length, is_refuted, question, phase: Decide, search }
+        LinearizationSearch {
+            chronology,
+            rules,
+            length,
+            is_refuted,
+            question,
+            phase: Decide,
+            search,
+        }
     }
 
-    pub(crate) fn start_search_for_first_violation(mut self, possible: usize, impossible: usize) -> Self {
+    pub(crate) fn start_search_for_first_violation(
+        mut self,
+        possible: usize,
+        impossible: usize,
+    ) -> Self {
         let length = choose_length(possible, impossible, 1);
-        self.phase = Locate { possible, impossible, stride: 1 };
+        self.phase = Locate {
+            possible,
+            impossible,
+            stride: 1,
+        };
         self.search = self.rules.start_search(&self.chronology, length, NONE);
         self
     }
@@ -103,16 +142,23 @@ impl LinearizationSearch {
 
     pub(crate) fn create_interim_result(&self, why: &str) -> PerObjectResult {
         match &self.phase {
-            FindStates { impossible, states, .. } => self.create_violation_result(*impossible, Some(states)),
-            Locate { impossible, .. } if self.is_refuted => self.create_violation_result(*impossible, None),
+            FindStates {
+                impossible, states, ..
+            } => self.create_violation_result(*impossible, Some(states)),
+            Locate { impossible, .. } if self.is_refuted => {
+                self.create_violation_result(*impossible, None)
+            }
             Decide if self.is_refuted => self.create_violation_result(self.length + 1, None),
             Locate { .. } => {
-                let note = "the first impossible operation was not found within the budget".to_owned();
+                let note =
+                    "the first impossible operation was not found within the budget".to_owned();
                 self.create_check_result(Verdict::Invalid, Some(note))
             }
             Decide => {
                 let (all, longest) = (self.chronology.done.len(), self.search.longest_prefix);
-                let text = format!("of {all} that returned, at least the first {longest} have a legal order");
+                let text = format!(
+                    "of {all} that returned, at least the first {longest} have a legal order"
+                );
                 self.create_check_result(Verdict::Unknown, Some(format!("{why}; {text}")))
             }
         }
@@ -132,7 +178,11 @@ impl LinearizationSearch {
         match &mut self.phase {
             Decide if is_possible && !self.is_refuted => {
                 let is_whole = self.length == self.chronology.done.len();
-                let verdict = if is_whole { Verdict::Valid } else { Verdict::Unknown };
+                let verdict = if is_whole {
+                    Verdict::Valid
+                } else {
+                    Verdict::Unknown
+                };
                 return Some(self.create_check_result(verdict, None));
             }
             Decide if !is_possible && self.question == Verbosity::Verdict => {
@@ -140,14 +190,28 @@ impl LinearizationSearch {
             }
             Decide => {
                 let impossible = self.length + usize::from(is_possible);
-                self.phase = Locate { possible: longest, impossible, stride: 1 };
+                self.phase = Locate {
+                    possible: longest,
+                    impossible,
+                    stride: 1,
+                };
             }
-            Locate { possible, impossible, stride } => {
+            Locate {
+                possible,
+                impossible,
+                stride,
+            } => {
                 let length = choose_length(*possible, *impossible, *stride);
                 *possible = longest.max(*possible);
-                (*impossible, *stride) = if is_possible { (*impossible, 2 * *stride) } else { (length, 1) };
+                (*impossible, *stride) = if is_possible {
+                    (*impossible, 2 * *stride)
+                } else {
+                    (length, 1)
+                };
             }
-            FindStates { candidates, states, .. } => {
+            FindStates {
+                candidates, states, ..
+            } => {
                 states.extend(Some(candidates.remove(0)).filter(|_| is_possible));
             }
         }
@@ -155,19 +219,37 @@ impl LinearizationSearch {
     }
 
     fn start_next_search(&mut self) -> Option<PerObjectResult> {
-        if let Locate { possible, impossible, .. } = self.phase
+        if let Locate {
+            possible,
+            impossible,
+            ..
+        } = self.phase
             && possible + 1 == impossible
         {
             let candidates = match &self.rules {
-                SearchStrategy::Register(rules) => rules.find_possible_states(&self.chronology, impossible),
+                SearchStrategy::Register(rules) => {
+                    rules.find_possible_states(&self.chronology, impossible)
+                }
                 SearchStrategy::AnyModel(_) => Vec::new(),
             };
-            self.phase = FindStates { impossible, candidates, states: Vec::new() };
+            self.phase = FindStates {
+                impossible,
+                candidates,
+                states: Vec::new(),
+            };
         }
         let (length, guard) = match &self.phase {
             Decide => return None,
-            &Locate { possible, impossible, stride } => (choose_length(possible, impossible, stride), NONE),
-            FindStates { impossible, candidates, states } => match candidates.first() {
+            &Locate {
+                possible,
+                impossible,
+                stride,
+            } => (choose_length(possible, impossible, stride), NONE),
+            FindStates {
+                impossible,
+                candidates,
+                states,
+            } => match candidates.first() {
                 None => return Some(self.create_violation_result(*impossible, Some(states))),
                 Some(&state) => (*impossible, state),
             },
@@ -181,21 +263,40 @@ impl LinearizationSearch {
             SearchStrategy::Register(_) => "wing-gong-lowe",
             SearchStrategy::AnyModel(_) => "wing-gong-lowe, any model",
         };
-        PerObjectResult { note, ..PerObjectResult::new(verdict, algorithm) }
+        PerObjectResult {
+            note,
+            ..PerObjectResult::new(verdict, algorithm)
+        }
     }
 
     /// If the search for the first impossible operation did not finish, `states` is `None`.
-    fn create_violation_result(&self, length: usize, states: Option<&[StateId]>) -> PerObjectResult {
+    fn create_violation_result(
+        &self,
+        length: usize,
+        states: Option<&[StateId]>,
+    ) -> PerObjectResult {
         let (last, is_first) = (&self.chronology.done[length - 1], states.is_some());
-        let impossible = ImpossibleOperation::new(last, length - 1, states.unwrap_or_default().to_vec());
-        let impossible = Some(ImpossibleOperation { is_first, ..impossible });
+        let impossible =
+            ImpossibleOperation::new(last, length - 1, states.unwrap_or_default().to_vec());
+        let impossible = Some(ImpossibleOperation {
+            is_first,
+            ..impossible
+        });
         let note = (!is_first).then(|| MAYBE_NOT_FIRST.to_owned());
-        PerObjectResult { impossible, ..self.create_check_result(Verdict::Invalid, note) }
+        PerObjectResult {
+            impossible,
+            ..self.create_check_result(Verdict::Invalid, note)
+        }
     }
 }
 
 impl SearchStrategy {
-    fn start_search(&mut self, events: &SortedEvents, length: usize, guard: StateId) -> DepthFirstSearch {
+    fn start_search(
+        &mut self,
+        events: &SortedEvents,
+        length: usize,
+        guard: StateId,
+    ) -> DepthFirstSearch {
         match self {
             SearchStrategy::Register(rules) => rules.start_search(events, length, guard),
             SearchStrategy::AnyModel(rules) => rules.start_search(events, length),
@@ -203,9 +304,10 @@ impl SearchStrategy {
     }
 }
 
-/// A search that finds no linearization often still yields the longest linearizable prefix. To confirm this, the
-/// next search checks a
-/// prefix that is only `stride` operations longer.
+/// A search that finds no linearization often still yields the longest linearizable prefix. To
+/// confirm this, the next search checks a prefix that is only `stride` operations longer.
 fn choose_length(possible: usize, impossible: usize, stride: usize) -> usize {
-    (possible + stride).min(usize::midpoint(possible, impossible)).max(possible + 1)
+    (possible + stride)
+        .min(usize::midpoint(possible, impossible))
+        .max(possible + 1)
 }

@@ -1,15 +1,18 @@
 //! Searches for a linearization of the operations on one object.
 //!
-//! The depth-first search is from Wing & Gong, *Testing and Verifying Concurrent Objects* (1993). The list of
-//! events and the cache of search configurations are from Lowe, *Testing for Linearizability* (2017).
+//! The depth-first search is from Wing & Gong, *Testing and Verifying Concurrent Objects* (1993).
+//! The list of events and the cache of search configurations are from Lowe, *Testing for
+//! Linearizability* (2017).
 //!
-//! A *search configuration* consists of the linearized operations and the state of the object. An operation
-//! is *enabled* if all operations that returned before its call are linearized. Each search move linearizes
-//! an enabled operation. [`OperationChooser`] excludes unnecessary search moves.
+//! A *search configuration* consists of the linearized operations and the state of the object. An
+//! operation is *enabled* if all operations that returned before its call are linearized. Each
+//! search move linearizes an enabled operation. [`OperationChooser`] excludes unnecessary search
+//! moves.
 //!
-//! To limit its memory, the search splits the history into segments. A segment ends at a *quiescent* point,
-//! where only operations that never return are open. At the end of a segment, the object can have several
-//! states. The search continues the next segment from each possible state, with an empty cache.
+//! To limit its memory, the search splits the history into segments. A segment ends at a
+//! *quiescent* point, where only operations that never return are open. At the end of a segment,
+//! the object can have several states. The search continues the next segment from each possible
+//! state, with an empty cache.
 
 use super::assignments::is_bug_planted;
 use super::backtracking::{CacheEntry, PendingSetId, SearchCache, SearchPath, SearchResult};
@@ -22,9 +25,14 @@ use crate::history::HistoryOperation;
 /// Chooses the operations that the search tries next. Operations are numbered in order of return.
 pub(super) trait OperationChooser {
     /// Linearizes the operations that the search never needs to postpone, such as legal reads.
-    fn linearize_operations_without_branching(&mut self, search: &mut DepthFirstSearch, enabled: &[u32]);
+    fn linearize_operations_without_branching(
+        &mut self,
+        search: &mut DepthFirstSearch,
+        enabled: &[u32],
+    );
 
-    /// The search tries the most recently added move first. Returns false if the budget has no memory left.
+    /// The search tries the most recently added move first. Returns false if the budget has no
+    /// memory left.
     fn add_search_moves(&mut self, search: &mut DepthFirstSearch, budget: &mut Budget) -> bool;
 
     fn update_operation_counts(&mut self, _step: SearchMove, _is_undone: bool) {}
@@ -45,7 +53,8 @@ pub(super) enum SearchMove {
     Completed(u32),
     /// Linearizes the next pending operation of a class.
     Pending(u32),
-    /// Linearizes no operation, but replaces the state and the set of linearized pending operations.
+    /// Linearizes no operation, but replaces the state and the set of linearized pending
+    /// operations.
     Jump(PendingSetId),
 }
 
@@ -61,7 +70,8 @@ pub(crate) struct DepthFirstSearch {
     /// Maps each operation to a small number. Concurrent operations have different numbers.
     slots: Vec<u32>,
     slot_count: usize,
-    /// For each class of pending operations, counts the returns before each call, in ascending order.
+    /// For each class of pending operations, counts the returns before each call, in ascending
+    /// order.
     pub(super) pending: Vec<Vec<u32>>,
     segments: HistorySegments,
     /// Counts the completed operations in the longest prefix that is known to be linearizable.
@@ -77,15 +87,30 @@ pub(super) fn group_equal_operations<C: Ord + Copy>(
     chronology: &SortedEvents,
 ) -> (Vec<C>, Vec<Vec<u32>>) {
     pending.sort_unstable();
-    let returns = |&(_, call): &(C, u32)| chronology.done.partition_point(|done| done.ret < call) as u32;
+    let returns =
+        |&(_, call): &(C, u32)| chronology.done.partition_point(|done| done.ret < call) as u32;
     let groups = pending.chunk_by(|(class, _), (next, _)| class == next);
-    groups.map(|group| (group[0].0, group.iter().map(returns).collect::<Vec<u32>>())).unzip()
+    groups
+        .map(|group| (group[0].0, group.iter().map(returns).collect::<Vec<u32>>()))
+        .unzip()
 }
 
 impl DepthFirstSearch {
-    /// The search covers the `length` operations that return first. Segments have at least `min` operations.
-    pub(super) fn new(chronology: &SortedEvents, length: usize, pending: Vec<Vec<u32>>, min: u32) -> Self {
-        let events = || chronology.order.iter().copied().filter(|&event| (event as usize) < 2 * length);
+    /// The search covers the `length` operations that return first. Segments have at least `min`
+    /// operations.
+    pub(super) fn new(
+        chronology: &SortedEvents,
+        length: usize,
+        pending: Vec<Vec<u32>>,
+        min: u32,
+    ) -> Self {
+        let events = || {
+            chronology
+                .order
+                .iter()
+                .copied()
+                .filter(|&event| (event as usize) < 2 * length)
+        };
         let (mut slots, mut slot_count, mut free) = (vec![0; length], 0, Vec::with_capacity(16));
         let (mut quiescent, mut returned, mut next_end) = (Vec::new(), 0, min);
         for event in events() {
@@ -103,7 +128,13 @@ impl DepthFirstSearch {
             }
         }
         let (starts, bytes_max) = (vec![(0, SearchCache::NO_PENDING)], STATES_BYTES_MIN);
-        let segments = HistorySegments { quiescent, stride: 1, starts, bytes_max, ..Default::default() };
+        let segments = HistorySegments {
+            quiescent,
+            stride: 1,
+            starts,
+            bytes_max,
+            ..Default::default()
+        };
         // Most searches need at most 64 steps.
         let room = length.min(64);
         let mut search = DepthFirstSearch {
@@ -125,7 +156,11 @@ impl DepthFirstSearch {
         search
     }
 
-    pub(super) fn run<R: OperationChooser>(&mut self, rules: &mut R, budget: &mut Budget) -> SearchResult {
+    pub(super) fn run<R: OperationChooser>(
+        &mut self,
+        rules: &mut R,
+        budget: &mut Budget,
+    ) -> SearchResult {
         loop {
             if !budget.consume_step() {
                 return SearchResult::OutOfSteps;
@@ -158,22 +193,32 @@ impl DepthFirstSearch {
                 self.extend_history_segment(rules, budget);
                 continue;
             }
-            if is_new.is_none() || is_new == Some(true) && !is_end && !self.start_branch(rules, budget) {
+            if is_new.is_none()
+                || is_new == Some(true) && !is_end && !self.start_branch(rules, budget)
+            {
                 return SearchResult::OutOfMemory;
             }
         }
     }
 
     #[inline]
-    pub(super) fn reserve_memory(&mut self, rules: &impl OperationChooser, budget: &mut Budget) -> bool {
+    pub(super) fn reserve_memory(
+        &mut self,
+        rules: &impl OperationChooser,
+        budget: &mut Budget,
+    ) -> bool {
         let bytes = rules.memory_bytes() + self.path.memory_bytes();
         bytes == self.reserved || budget.adjust_memory_reservation(&mut self.reserved, bytes)
     }
 
     fn make_next_search_move(&mut self, rules: &mut impl OperationChooser) -> bool {
         let list = &mut self.list;
-        let next = self.path.backtrack(|step| undo_search_step(step, list, rules));
-        let Some((linearized, (next, state))) = next else { return false };
+        let next = self
+            .path
+            .backtrack(|step| undo_search_step(step, list, rules));
+        let Some((linearized, (next, state))) = next else {
+            return false;
+        };
         (self.state, self.linearized) = (state, linearized);
         match next {
             SearchMove::Completed(operation) => self.linearize_operation(operation),
@@ -195,10 +240,16 @@ impl DepthFirstSearch {
     }
 
     /// Returns the remaining operation with the earliest return event.
-    fn linearize_operations_without_branching(&mut self, rules: &mut impl OperationChooser) -> Option<u32> {
+    fn linearize_operations_without_branching(
+        &mut self,
+        rules: &mut impl OperationChooser,
+    ) -> Option<u32> {
         let mut enabled = std::mem::take(&mut self.enabled);
         let first = loop {
-            let (first, steps) = (self.list.find_enabled_operations(&mut enabled), self.path.steps.len());
+            let (first, steps) = (
+                self.list.find_enabled_operations(&mut enabled),
+                self.path.steps.len(),
+            );
             if first.is_some_and(|first| first != self.segments.history_segment_end()) {
                 rules.linearize_operations_without_branching(self, &enabled);
             }
@@ -211,11 +262,23 @@ impl DepthFirstSearch {
     }
 
     /// Returns the result of [`SearchCache::mark_as_visited`].
-    fn cache_visited_state(&mut self, rules: &impl OperationChooser, budget: &mut Budget) -> Option<bool> {
+    fn cache_visited_state(
+        &mut self,
+        rules: &impl OperationChooser,
+        budget: &mut Budget,
+    ) -> Option<bool> {
         rules.discard_irrelevant_operations(self);
-        let slots = self.enabled.iter().map(|&operation| self.slots[operation as usize]);
+        let slots = self
+            .enabled
+            .iter()
+            .map(|&operation| self.slots[operation as usize]);
         let enabled = self.cache.assign_operation_set_id(slots, self.slot_count);
-        let mut new = CacheEntry { first: self.first, state: self.state, enabled, pending: self.linearized };
+        let mut new = CacheEntry {
+            first: self.first,
+            state: self.state,
+            enabled,
+            pending: self.linearized,
+        };
         if is_bug_planted("cache no state") {
             new.state = 0;
         }
@@ -233,7 +296,8 @@ impl DepthFirstSearch {
         rules.add_search_moves(self, budget) && self.reserve_memory(rules, budget)
     }
 
-    /// Pending operations of one class are interchangeable, so the search takes the earliest call first.
+    /// Pending operations of one class are interchangeable, so the search takes the earliest call
+    /// first.
     pub(super) fn can_linearize_pending_operation(&self, class: u32) -> bool {
         let called = self.pending[class as usize].partition_point(|&returns| returns <= self.first);
         called > self.cache.count_pending_operations(self.linearized, class) as usize
@@ -267,19 +331,41 @@ pub(crate) struct GeneralSearchRules {
 }
 
 impl GeneralSearchRules {
-    pub(super) fn new(case: &CheckInput, partition: &HistoryPartition, chronology: &SortedEvents) -> Self {
-        let operation =
-            |entry: &OperationEntry| -> &HistoryOperation { &case.operations[entry.source as usize] };
+    pub(super) fn new(
+        case: &CheckInput,
+        partition: &HistoryPartition,
+        chronology: &SortedEvents,
+    ) -> Self {
+        let operation = |entry: &OperationEntry| -> &HistoryOperation {
+            &case.operations[entry.source as usize]
+        };
         let mut operations = partition.entries.iter().map(operation);
         let mut automaton = Automaton::new(&*case.model, Some(&mut operations));
-        let mut class = |entry: &OperationEntry, seen| automaton.effect_of_operation(operation(entry), seen);
-        let completed = chronology.done.iter().map(|entry| class(entry, true)).collect();
+        let mut class =
+            |entry: &OperationEntry, seen| automaton.effect_of_operation(operation(entry), seen);
+        let completed = chronology
+            .done
+            .iter()
+            .map(|entry| class(entry, true))
+            .collect();
         let crashed = partition.entries.iter().filter(|entry| entry.ret == NEVER);
-        let crashed = crashed.map(|entry| (class(entry, false), entry.call)).collect();
-        GeneralSearchRules { automaton, completed, open_classes: Vec::new(), crashed, pending: Vec::new() }
+        let crashed = crashed
+            .map(|entry| (class(entry, false), entry.call))
+            .collect();
+        GeneralSearchRules {
+            automaton,
+            completed,
+            open_classes: Vec::new(),
+            crashed,
+            pending: Vec::new(),
+        }
     }
 
-    pub(super) fn start_search(&mut self, chronology: &SortedEvents, length: usize) -> DepthFirstSearch {
+    pub(super) fn start_search(
+        &mut self,
+        chronology: &SortedEvents,
+        length: usize,
+    ) -> DepthFirstSearch {
         let (done, later) = chronology.done.split_at(length);
         if !later.is_empty() && self.open_classes.is_empty() {
             let open_class = |&class: &EffectId| self.automaton.effect_of_pending_operation(class);
@@ -288,7 +374,13 @@ impl GeneralSearchRules {
         let end = done.last().map_or(0, |last| last.ret);
         let open = self.open_classes.iter().skip(length).zip(later);
         let open = open.map(|(&class, entry)| (class, entry.call));
-        let pending = self.crashed.iter().copied().chain(open).filter(|&(_, call)| call < end).collect();
+        let pending = self
+            .crashed
+            .iter()
+            .copied()
+            .chain(open)
+            .filter(|&(_, call)| call < end)
+            .collect();
         let (pending, calls) = group_equal_operations(pending, chronology);
         self.pending = pending;
         DepthFirstSearch::new(chronology, length, calls, SEGMENT_MIN)
@@ -296,9 +388,16 @@ impl GeneralSearchRules {
 }
 
 impl OperationChooser for GeneralSearchRules {
-    fn linearize_operations_without_branching(&mut self, search: &mut DepthFirstSearch, enabled: &[u32]) {
+    fn linearize_operations_without_branching(
+        &mut self,
+        search: &mut DepthFirstSearch,
+        enabled: &[u32],
+    ) {
         for &operation in enabled {
-            if self.automaton.is_legal_read(search.state, self.completed[operation as usize]) {
+            if self
+                .automaton
+                .is_legal_read(search.state, self.completed[operation as usize])
+            {
                 search.linearize_operation(operation);
             }
         }
@@ -323,12 +422,18 @@ impl OperationChooser for GeneralSearchRules {
         search.enabled.sort_unstable_by(|a, b| b.cmp(a));
         for (index, &operation) in search.enabled.iter().enumerate() {
             let class = self.completed[operation as usize];
-            if search.enabled[index + 1..].iter().any(|&sooner| self.completed[sooner as usize] == class) {
+            if search.enabled[index + 1..]
+                .iter()
+                .any(|&sooner| self.completed[sooner as usize] == class)
+            {
                 continue;
             }
             let after = self.automaton.step(state, class);
             if after != NONE {
-                search.path.moves.push((SearchMove::Completed(operation), after));
+                search
+                    .path
+                    .moves
+                    .push((SearchMove::Completed(operation), after));
             }
         }
         true
@@ -343,7 +448,8 @@ impl OperationChooser for GeneralSearchRules {
     }
 }
 
-/// If a segment can end in more than `ENDS_MAX` search configurations, the search makes the segment longer.
+/// If a segment can end in more than `ENDS_MAX` search configurations, the search makes the segment
+/// longer.
 const ENDS_MAX: usize = 64;
 /// A search that reaches the end of a segment after `n` steps may take `n + ENDS_STEPS` more steps.
 const ENDS_STEPS: u64 = 256;
@@ -389,7 +495,9 @@ impl DepthFirstSearch {
         (self.segments.steps, self.segments.steps_max) = (0, u64::MAX);
         self.path.start_search_branch(SearchCache::NO_PENDING);
         let starts = self.segments.starts.iter().rev();
-        self.path.moves.extend(starts.map(|&(state, linearized)| (SearchMove::Jump(linearized), state)));
+        self.path
+            .moves
+            .extend(starts.map(|&(state, linearized)| (SearchMove::Jump(linearized), state)));
     }
 
     fn finish_history_segment(&mut self, rules: &mut impl OperationChooser, budget: &mut Budget) {
@@ -401,12 +509,20 @@ impl DepthFirstSearch {
         segments.at += segments.stride;
         segments.starts = std::mem::take(&mut segments.ends);
         if self.reserved > segments.bytes_max {
-            let mut states: Vec<StateId> = segments.starts.iter().map(|&(state, _)| state).collect();
+            let mut states: Vec<StateId> =
+                segments.starts.iter().map(|&(state, _)| state).collect();
             rules.discard_unused_states(&mut states);
-            segments.starts.iter_mut().zip(states).for_each(|(start, state)| start.0 = state);
+            segments
+                .starts
+                .iter_mut()
+                .zip(states)
+                .for_each(|(start, state)| start.0 = state);
             segments.bytes_max = STATES_BYTES_MIN.max(4 * rules.memory_bytes());
         }
-        self.cache.clear(segments.starts.iter_mut().map(|(_, linearized)| linearized), budget);
+        self.cache.clear(
+            segments.starts.iter_mut().map(|(_, linearized)| linearized),
+            budget,
+        );
         self.start_history_segment();
     }
 
@@ -414,8 +530,18 @@ impl DepthFirstSearch {
         self.segments.at += self.segments.stride;
         self.segments.stride *= 2;
         let list = &mut self.list;
-        while self.path.backtrack(|step| undo_search_step(step, list, rules)).is_some() {}
-        self.cache.clear(self.segments.starts.iter_mut().map(|(_, linearized)| linearized), budget);
+        while self
+            .path
+            .backtrack(|step| undo_search_step(step, list, rules))
+            .is_some()
+        {}
+        self.cache.clear(
+            self.segments
+                .starts
+                .iter_mut()
+                .map(|(_, linearized)| linearized),
+            budget,
+        );
         self.start_history_segment();
     }
 }

@@ -1,7 +1,8 @@
 //! Models a key-value store with `get`, `put`, `append` and the operations of a register.
 //!
-//! The initial value is the empty string, as in Porcupine's `kv` model. Nil is equal to the empty string. If
-//! all operations are known in advance, the model stores only prefixes of strings that reads returned.
+//! The initial value is the empty string, as in Porcupine's `kv` model. Nil is equal to the empty
+//! string. If all operations are known in advance, the model stores only prefixes of strings that
+//! reads returned.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -30,7 +31,11 @@ pub enum KvState {
 
 impl Kv {
     pub fn new(initial: &Value, nil_reads: NilReads) -> Self {
-        Kv { initial: initial.clone(), nil_reads, read_strings: None }
+        Kv {
+            initial: initial.clone(),
+            nil_reads,
+            read_strings: None,
+        }
     }
 
     fn create_kv_state(&self, value: Value) -> KvState {
@@ -74,7 +79,10 @@ impl Model for Kv {
             (Function::Put | Function::Write, input) => Effect::effect_of_write(input.clone()),
             (Function::Cas, _) => create_cas_effect(operation)?,
             (Function::Append, Value::List(_)) => {
-                return Err(format!("the argument of an append is a string, not {}", operation.input));
+                return Err(format!(
+                    "the argument of an append is a string, not {}",
+                    operation.input
+                ));
             }
             (Function::Append, _) => return Ok(Effect::Compute),
             _ => return Err(ModelName::Kv.describe_unsupported_operation(operation)),
@@ -83,9 +91,17 @@ impl Model for Kv {
     }
 
     fn classify_effect(&self, operation: &HistoryOperation) -> Result<Effect<()>, String> {
-        let HistoryOperation { f, input, output, outcome, .. } = operation;
+        let HistoryOperation {
+            f,
+            input,
+            output,
+            outcome,
+            ..
+        } = operation;
         match (f, input) {
-            _ if f.is_read() && *outcome == Completion::Ok && !output.is_nil() => Ok(Effect::require(())),
+            _ if f.is_read() && *outcome == Completion::Ok && !output.is_nil() => {
+                Ok(Effect::require(()))
+            }
             (Function::Put | Function::Write, _) => Ok(Effect::effect_of_write(())),
             (Function::Append, Value::Text(_)) => Ok(Effect::Compute),
             _ => Ok(self.effect(operation)?.map_states(drop)),
@@ -99,22 +115,39 @@ impl Model for Kv {
             (&KvState::ReturnedPrefix(Some(prefix)), Some(strings)) => {
                 KvState::ReturnedPrefix(strings.append(prefix, added.as_bytes()))
             }
-            (KvState::ReturnedPrefix(_), None) => unreachable!("a prefix belongs to the read strings"),
-            (KvState::Value(value), _) => self.create_kv_state(Value::Text((to_text(value) + added).into())),
+            (KvState::ReturnedPrefix(_), None) => {
+                unreachable!("a prefix belongs to the read strings")
+            }
+            (KvState::Value(value), _) => {
+                self.create_kv_state(Value::Text((to_text(value) + added).into()))
+            }
         })
     }
 
-    fn simplify_for_history(&self, operations: &mut dyn Iterator<Item = &HistoryOperation>) -> Self {
+    fn simplify_for_history(
+        &self,
+        operations: &mut dyn Iterator<Item = &HistoryOperation>,
+    ) -> Self {
         let required_string = |operation: &HistoryOperation| match self.effect(operation) {
-            Ok(Effect::Assign { guard: Some(KvState::Value(text @ Value::Text(_))), .. }) => Some(text),
+            Ok(Effect::Assign {
+                guard: Some(KvState::Value(text @ Value::Text(_))),
+                ..
+            }) => Some(text),
             _ => None,
         };
         let strings = StringPrefixIndex::new(operations.filter_map(required_string).collect());
-        Kv { read_strings: Some(Arc::new(strings)), ..self.clone() }
+        Kv {
+            read_strings: Some(Arc::new(strings)),
+            ..self.clone()
+        }
     }
 
     fn data_type(&self) -> DataType {
-        if self.initial.is_nil() || self.initial == "".into() { DataType::String } else { DataType::Other }
+        if self.initial.is_nil() || self.initial == "".into() {
+            DataType::String
+        } else {
+            DataType::Other
+        }
     }
 }
 
@@ -146,27 +179,48 @@ impl StringPrefixIndex {
     }
 
     pub(crate) fn find_prefix(&self, text: &[u8]) -> Option<StringPrefix> {
-        self.append(StringPrefix { string: 0, length: 0 }, text)
+        self.append(
+            StringPrefix {
+                string: 0,
+                length: 0,
+            },
+            text,
+        )
     }
 
-    /// Appends `added` to `prefix`. Returns `None` if no read returned a string with the new prefix.
+    /// Appends `added` to `prefix`. Returns `None` if no read returned a string with the new
+    /// prefix.
     pub(crate) fn append(&self, prefix: StringPrefix, added: &[u8]) -> Option<StringPrefix> {
         let mut string = prefix.string as usize;
         let (before, rest) = string_bytes(self.0.get(string)?).split_at(prefix.length as usize);
         if !rest.starts_with(added) {
             // In the sorted list, strings with the same prefix are adjacent.
-            let is_less = |s: &Value| string_bytes(s).strip_prefix(before).is_some_and(|rest| rest < added);
+            let is_less = |s: &Value| {
+                string_bytes(s)
+                    .strip_prefix(before)
+                    .is_some_and(|rest| rest < added)
+            };
             string += self.0[string..].partition_point(is_less);
-            if !string_bytes(self.0.get(string)?).strip_prefix(before)?.starts_with(added) {
+            if !string_bytes(self.0.get(string)?)
+                .strip_prefix(before)?
+                .starts_with(added)
+            {
                 return None;
             }
         }
-        Some(StringPrefix { string: string as u32, length: prefix.length + added.len() as u32 })
+        Some(StringPrefix {
+            string: string as u32,
+            length: prefix.length + added.len() as u32,
+        })
     }
 }
 
 fn string_bytes(string: &Value) -> &[u8] {
-    if let Value::Text(text) = string { text.as_bytes() } else { b"" }
+    if let Value::Text(text) = string {
+        text.as_bytes()
+    } else {
+        b""
+    }
 }
 
 #[cfg(test)]
@@ -176,7 +230,11 @@ mod tests {
 
     fn create_kv_operation(f: &str, text: &str) -> HistoryOperation {
         let is_get = f == "get";
-        let (input, output) = if is_get { (Value::Nil, text.into()) } else { (text.into(), Value::Nil) };
+        let (input, output) = if is_get {
+            (Value::Nil, text.into())
+        } else {
+            (text.into(), Value::Nil)
+        };
         create_operation(f, input, output, Completion::Ok)
     }
 
@@ -189,15 +247,24 @@ mod tests {
             Some(state("ab"))
         );
         let get = create_operation("get", Value::Nil, Value::Nil, Completion::Ok);
-        assert_eq!(apply_operation_to_state(&kv, &get, &kv.initial()), Some(state("")));
+        assert_eq!(
+            apply_operation_to_state(&kv, &get, &kv.initial()),
+            Some(state(""))
+        );
         assert_eq!(apply_operation_to_state(&kv, &get, &state("a")), None);
         let one = kv.create_kv_state(1.into());
         assert_eq!(
             apply_operation_to_state(&kv, &create_kv_operation("append", "b"), &one),
             Some(state("1b"))
         );
-        let error =
-            kv.effect(&create_operation("appen", "x".into(), Value::Nil, Completion::Ok)).unwrap_err();
+        let error = kv
+            .effect(&create_operation(
+                "appen",
+                "x".into(),
+                Value::Nil,
+                Completion::Ok,
+            ))
+            .unwrap_err();
         assert!(error.ends_with("did you mean `append`?"), "{error}");
     }
 
@@ -205,7 +272,10 @@ mod tests {
     fn unread_values_share_one_state() {
         let kv = Kv::new(&Value::Nil, NilReads::Absent)
             .simplify_for_history(&mut [create_kv_operation("get", "abc")].iter());
-        let (state, unread) = (|text: &str| kv.create_kv_state(text.into()), KvState::ReturnedPrefix(None));
+        let (state, unread) = (
+            |text: &str| kv.create_kv_state(text.into()),
+            KvState::ReturnedPrefix(None),
+        );
         assert_eq!(
             apply_operation_to_state(&kv, &create_kv_operation("append", "b"), &state("a")),
             Some(state("ab"))

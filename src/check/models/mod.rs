@@ -1,7 +1,8 @@
 //! Defines how operations read and change objects, such as registers and queues.
 //!
 //! The input and output of an operation usually determine the state before or after the operation.
-//! The checkers call [`Model::step`] only if the effect depends on the current state, as in a counter.
+//! The checkers call [`Model::step`] only if the effect depends on the current state, as in a
+//! counter.
 
 mod kv;
 mod locks;
@@ -32,7 +33,8 @@ use crate::history::{
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect<S> {
-    /// The effect of a write must not depend on its output. A read without an output has [`Effect::NOTHING`].
+    /// The effect of a write must not depend on its output. A read without an output has
+    /// [`Effect::NOTHING`].
     Assign {
         /// The required state, or `None` if the operation is legal in every state.
         guard: Option<S>,
@@ -41,18 +43,23 @@ pub enum Effect<S> {
     },
     /// [`Model::step`] computes the new state.
     Compute,
-    /// The operation does not change the state. [`Model::step`] decides whether the operation is legal.
+    /// The operation does not change the state. [`Model::step`] decides whether the operation is
+    /// legal.
     Inspect,
 }
 
 impl<S> Effect<S> {
-    pub const NOTHING: Effect<S> = Effect::Assign { guard: None, leaves: None };
+    pub const NOTHING: Effect<S> = Effect::Assign {
+        guard: None,
+        leaves: None,
+    };
 
     pub fn map_states<T>(self, mut convert: impl FnMut(S) -> T) -> Effect<T> {
         match self {
-            Effect::Assign { guard, leaves } => {
-                Effect::Assign { guard: guard.map(&mut convert), leaves: leaves.map(convert) }
-            }
+            Effect::Assign { guard, leaves } => Effect::Assign {
+                guard: guard.map(&mut convert),
+                leaves: leaves.map(convert),
+            },
             Effect::Compute => Effect::Compute,
             Effect::Inspect => Effect::Inspect,
         }
@@ -63,11 +70,17 @@ impl<S> Effect<S> {
     }
 
     pub const fn require(state: S) -> Self {
-        Effect::Assign { guard: Some(state), leaves: None }
+        Effect::Assign {
+            guard: Some(state),
+            leaves: None,
+        }
     }
 
     pub const fn effect_of_write(state: S) -> Self {
-        Effect::Assign { guard: None, leaves: Some(state) }
+        Effect::Assign {
+            guard: None,
+            leaves: Some(state),
+        }
     }
 }
 
@@ -75,15 +88,19 @@ impl<S> Effect<S> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DataType {
     Other,
-    /// Each key has its own register. A `read` returns the stored integer, and a `write` stores its input.
+    /// Each key has its own register. A `read` returns the stored integer, and a `write` stores its
+    /// input.
     Register,
-    /// The set is initially empty. An operation adds its input ([`Effect::Compute`]) or returns the set.
+    /// The set is initially empty. An operation adds its input ([`Effect::Compute`]) or returns the
+    /// set.
     GrowingSet,
-    /// The queue starts empty. An operation adds its input (`enqueue`), or removes and returns an element.
+    /// The queue starts empty. An operation adds its input (`enqueue`), or removes and returns an
+    /// element.
     Queue,
     /// The string is initially empty. Nil is equal to the empty string.
     String,
-    /// The stack starts empty. An operation adds its input (`push`), or removes and returns an element.
+    /// The stack starts empty. An operation adds its input (`push`), or removes and returns an
+    /// element.
     Stack,
 }
 
@@ -131,8 +148,9 @@ pub trait Model: Clone + Send + Sync + 'static {
 
     fn initial(&self) -> Self::State;
 
-    /// The effect may depend on the output only if the outcome is [`Ok`](crate::history::Completion::Ok).
-    /// The error explains why the model does not support the operation.
+    /// The effect may depend on the output only if the outcome is
+    /// [`Ok`](crate::history::Completion::Ok). The error explains why the model does not support
+    /// the operation.
     fn effect(&self, operation: &HistoryOperation) -> Result<Effect<Self::State>, String>;
 
     /// Models can override `classify_effect` with a faster function that creates no states.
@@ -140,8 +158,8 @@ pub trait Model: Clone + Send + Sync + 'static {
         Ok(self.effect(operation)?.map_states(drop))
     }
 
-    /// Returns the new state, or `None` if the operation is illegal. Of the operation, `step` may use only
-    /// the fields `f`, `input`, `output` and `outcome`.
+    /// Returns the new state, or `None` if the operation is illegal. Of the operation, `step` may
+    /// use only the fields `f`, `input`, `output` and `outcome`.
     fn step(&self, _state: &Self::State, _operation: &HistoryOperation) -> Option<Self::State> {
         None
     }
@@ -151,7 +169,10 @@ pub trait Model: Clone + Send + Sync + 'static {
     }
 
     /// The returned model may merge states that `operations` cannot distinguish.
-    fn simplify_for_history(&self, _operations: &mut dyn Iterator<Item = &HistoryOperation>) -> Self {
+    fn simplify_for_history(
+        &self,
+        _operations: &mut dyn Iterator<Item = &HistoryOperation>,
+    ) -> Self {
         self.clone()
     }
 
@@ -159,8 +180,9 @@ pub trait Model: Clone + Send + Sync + 'static {
         DataType::Other
     }
 
-    /// Estimates the bytes of the two copies of `state` that a search stores. If the estimate is too low, the
-    /// search can exceed its memory limit. The default supports [`Value`], and types without heap memory.
+    /// Estimates the bytes of the two copies of `state` that a search stores. If the estimate is
+    /// too low, the search can exceed its memory limit. The default supports [`Value`], and types
+    /// without heap memory.
     fn bytes(state: &Self::State) -> usize {
         let value = (state as &dyn Any).downcast_ref::<Value>();
         value.map_or(2 * size_of::<Self::State>() + 32, estimate_value_bytes)
@@ -177,7 +199,8 @@ choices! {
     pub enum ModelName {
         /// A register, or one register for each key. A read returns the last written value.
         Register = "register",
-        /// A register with compare-and-set, which writes only if the current value is the expected one.
+        /// A register with compare-and-set, which writes only if the current value is the expected
+        /// one.
         #[default]
         CasRegister = "cas-register",
         /// A string for each key, with get, put, append and the operations of a cas-register.
@@ -194,7 +217,8 @@ choices! {
         Stack = "stack",
         /// A lock that any client may release.
         Mutex = "mutex",
-        /// A lock that returns a larger fencing token with each `acquire`. Any client may release the lock.
+        /// A lock that returns a larger fencing token with each `acquire`. Any client may release
+        /// the lock.
         FencedLock = "fenced-lock",
         /// A single decision. Every `propose` returns the first proposed value.
         Consensus = "consensus",
@@ -205,25 +229,48 @@ choices! {
     }
 }
 
-const TRANSACTIONAL: [&str; 8] =
-    ["list-append", "rw-register", "bank", "long-fork", "sequential", "comments", "causal", "causal-reverse"];
+const TRANSACTIONAL: [&str; 8] = [
+    "list-append",
+    "rw-register",
+    "bank",
+    "long-fork",
+    "sequential",
+    "comments",
+    "causal",
+    "causal-reverse",
+];
 
 impl ModelName {
     /// Maps names from Jepsen's checkers and Hazelcast's tests to models.
-    const ALIASES: [(&str, ModelName); 2] =
-        [("queue", ModelName::UnorderedQueue), ("owner-aware-mutex", ModelName::OwnedMutex)];
+    const ALIASES: [(&str, ModelName); 2] = [
+        ("queue", ModelName::UnorderedQueue),
+        ("owner-aware-mutex", ModelName::OwnedMutex),
+    ];
 
     pub fn list_aliases(self) -> Vec<&'static str> {
-        Self::ALIASES.into_iter().filter(|(_, model)| *model == self).map(|(alias, _)| alias).collect()
+        Self::ALIASES
+            .into_iter()
+            .filter(|(_, model)| *model == self)
+            .map(|(alias, _)| alias)
+            .collect()
     }
 
     pub fn parse(name: &str) -> Result<ModelName, String> {
         if TRANSACTIONAL.contains(&name) {
             let why = "needs transactions, which are not supported yet";
-            return Err(format!("the model `{name}` {why}: expected one of {}", Self::NAMES.join(", ")));
+            return Err(format!(
+                "the model `{name}` {why}: expected one of {}",
+                Self::NAMES.join(", ")
+            ));
         }
-        let named = |model: &ModelName| model.name() == name || model.list_aliases().contains(&name);
-        let unknown = || format!("unknown model `{name}`: {}", suggest_valid_names(&Self::NAMES, name));
+        let named =
+            |model: &ModelName| model.name() == name || model.list_aliases().contains(&name);
+        let unknown = || {
+            format!(
+                "unknown model `{name}`: {}",
+                suggest_valid_names(&Self::NAMES, name)
+            )
+        };
         ModelName::ALL.into_iter().find(named).ok_or_else(unknown)
     }
 
@@ -236,7 +283,9 @@ impl ModelName {
             ModelName::Counter | ModelName::Set => &["add", "read"],
             ModelName::FifoQueue => &["enqueue", "dequeue"],
             ModelName::Stack => &["push", "pop"],
-            ModelName::Mutex | ModelName::FencedLock | ModelName::OwnedMutex => &["acquire", "release"],
+            ModelName::Mutex | ModelName::FencedLock | ModelName::OwnedMutex => {
+                &["acquire", "release"]
+            }
             ModelName::Consensus => &["propose"],
             ModelName::UnorderedQueue => &["enqueue", "dequeue", "drain"],
         }
@@ -264,7 +313,10 @@ choices! {
 impl NilReads {
     pub fn parse(name: &str) -> Result<NilReads, String> {
         NilReads::from_name(name).ok_or_else(|| {
-            format!("unknown meaning `{name}` of a nil read: expected one of {}", NilReads::NAMES.join(", "))
+            format!(
+                "unknown meaning `{name}` of a nil read: expected one of {}",
+                NilReads::NAMES.join(", ")
+            )
         })
     }
 }
@@ -280,8 +332,16 @@ pub struct Specification {
 impl Specification {
     /// If the initial value is not nil, a read that returned nil is legal in every state.
     pub fn new(model: ModelName, initial: Value) -> Self {
-        let nil_reads = if initial.is_nil() { NilReads::Absent } else { NilReads::Unknown };
-        Specification { model, initial, nil_reads }
+        let nil_reads = if initial.is_nil() {
+            NilReads::Absent
+        } else {
+            NilReads::Unknown
+        };
+        Specification {
+            model,
+            initial,
+            nil_reads,
+        }
     }
 
     pub fn case(
@@ -289,14 +349,21 @@ impl Specification {
         history: &History,
         operations: Vec<HistoryOperation>,
     ) -> Result<CheckInput, HistoryError> {
-        let model = self.create_model().map_err(|message| HistoryError { line: 1, column: None, message })?;
+        let model = self.create_model().map_err(|message| HistoryError {
+            line: 1,
+            column: None,
+            message,
+        })?;
         CheckInput::split_by_object(history, operations, model, &|| true)
     }
 
     /// Counts the successful reads that returned nil and are therefore legal in every state.
     pub fn count_unchecked_nil_reads(&self, operations: &[HistoryOperation]) -> u64 {
-        let successful = operations.iter().filter(|operation| operation.outcome == Completion::Ok);
-        let is_nil_read = |operation: &&HistoryOperation| operation.f.is_read() && operation.output.is_nil();
+        let successful = operations
+            .iter()
+            .filter(|operation| operation.outcome == Completion::Ok);
+        let is_nil_read =
+            |operation: &&HistoryOperation| operation.f.is_read() && operation.output.is_nil();
 
         let count = match (self.model, self.nil_reads) {
             (ModelName::Counter | ModelName::Set, _)
@@ -304,31 +371,45 @@ impl Specification {
                 successful.filter(is_nil_read).count()
             }
             (ModelName::MultiRegister, NilReads::Unknown) => {
-                let steps = successful.flat_map(|one| parse_transaction(&one.output).unwrap_or_default());
-                steps.filter(|step| !step.is_write && step.value.is_nil()).count()
+                let steps =
+                    successful.flat_map(|one| parse_transaction(&one.output).unwrap_or_default());
+                steps
+                    .filter(|step| !step.is_write && step.value.is_nil())
+                    .count()
             }
             _ => 0,
         };
         count as u64
     }
 
-    /// Returns a read of a single register that has the argument of a transaction, such as `[[:r 4 nil]]`.
+    /// Returns a read of a single register that has the argument of a transaction, such as
+    /// `[[:r 4 nil]]`.
     pub(crate) fn find_read_with_steps<'o>(
         &self,
         operations: &'o [HistoryOperation],
     ) -> Option<&'o HistoryOperation> {
-        let is_register = matches!(self.model, ModelName::Register | ModelName::CasRegister | ModelName::Kv);
+        let is_register = matches!(
+            self.model,
+            ModelName::Register | ModelName::CasRegister | ModelName::Kv
+        );
         let read = operations.iter().find(|operation| operation.f.is_read())?;
         let has_steps = parse_transaction(&read.input).is_ok_and(|steps| !steps.is_empty());
         (is_register && has_steps).then_some(read)
     }
 
     fn create_model(&self) -> Result<Arc<dyn ErasedModel>, String> {
-        let &Specification { model: name, ref initial, nil_reads } = self;
+        let &Specification {
+            model: name,
+            ref initial,
+            nil_reads,
+        } = self;
         Ok(match name {
             ModelName::Register | ModelName::CasRegister => Arc::new(Register(self.clone())),
             ModelName::Kv => Arc::new(Kv::new(initial, nil_reads)),
-            ModelName::MultiRegister => Arc::new(MultiRegister { initial: initial.clone(), nil_reads }),
+            ModelName::MultiRegister => Arc::new(MultiRegister {
+                initial: initial.clone(),
+                nil_reads,
+            }),
             ModelName::Counter => Arc::new(match *initial {
                 Value::Nil => Counter::default(),
                 Value::Int(initial) => Counter { initial },
@@ -337,9 +418,13 @@ impl Specification {
             ModelName::Set => Arc::new(Set::new(initial)?),
             ModelName::FifoQueue => Arc::new(FifoQueue::new(initial)?),
             ModelName::Stack => Arc::new(Stack::new(initial)?),
-            ModelName::Consensus => Arc::new(ConsensusObject { initial: initial.clone() }),
+            ModelName::Consensus => Arc::new(ConsensusObject {
+                initial: initial.clone(),
+            }),
             ModelName::UnorderedQueue => Arc::new(UnorderedQueue::new(initial)?),
-            ModelName::Mutex | ModelName::FencedLock | ModelName::OwnedMutex if !initial.is_nil() => {
+            ModelName::Mutex | ModelName::FencedLock | ModelName::OwnedMutex
+                if !initial.is_nil() =>
+            {
                 let why = "it does not support the initial value";
                 return Err(format!("a lock is initially free: {why} {initial}"));
             }
@@ -375,7 +460,8 @@ fn parse_element_list(list: &Value, collection: &str) -> Result<Value, String> {
     }
 }
 
-/// Decides which results of operations are legal. The model is one of [`ModelName`], or your own [`Model`].
+/// Decides which results of operations are legal. The model is one of [`ModelName`], or your own
+/// [`Model`].
 #[derive(Clone, Debug)]
 pub struct SelectedModel {
     model: Arc<dyn ErasedModel>,
@@ -386,12 +472,18 @@ pub struct SelectedModel {
 impl SelectedModel {
     pub fn new(model: impl Model) -> Self {
         let why = "only linearizability can be checked with a model of your own";
-        SelectedModel { model: Arc::new(model), specification: Err(why.to_owned()) }
+        SelectedModel {
+            model: Arc::new(model),
+            specification: Err(why.to_owned()),
+        }
     }
 
     /// Returns an error if the model does not support the initial value.
     pub(crate) fn from_specification(specification: Specification) -> Result<Self, String> {
-        Ok(SelectedModel { model: specification.create_model()?, specification: Ok(specification) })
+        Ok(SelectedModel {
+            model: specification.create_model()?,
+            specification: Ok(specification),
+        })
     }
 
     pub(crate) fn case(
@@ -444,7 +536,16 @@ mod tests {
         outcome: Completion,
     ) -> HistoryOperation {
         let f = Function::parse(f);
-        HistoryOperation { process: 0, f, key: None, input, output, invoked: 0, returned: Some(1), outcome }
+        HistoryOperation {
+            process: 0,
+            f,
+            key: None,
+            input,
+            output,
+            invoked: 0,
+            returned: Some(1),
+            outcome,
+        }
     }
 
     /// Returns `None` if the operation is illegal in `state`.
@@ -454,7 +555,9 @@ mod tests {
         state: &M::State,
     ) -> Option<M::State> {
         match model.effect(operation).unwrap() {
-            Effect::Assign { guard, .. } if guard.as_ref().is_some_and(|guard| guard != state) => None,
+            Effect::Assign { guard, .. } if guard.as_ref().is_some_and(|guard| guard != state) => {
+                None
+            }
             Effect::Assign { leaves, .. } => Some(leaves.unwrap_or_else(|| state.clone())),
             Effect::Compute | Effect::Inspect => model.step(state, operation),
         }
@@ -473,12 +576,18 @@ mod tests {
         }
         assert_eq!(ModelName::parse("queue"), Ok(ModelName::UnorderedQueue));
         for (alias, model) in ModelName::ALIASES {
-            assert!(!ModelName::NAMES.contains(&alias) && model.doc().contains(alias), "{alias}");
+            assert!(
+                !ModelName::NAMES.contains(&alias) && model.doc().contains(alias),
+                "{alias}"
+            );
         }
         let error = ModelName::parse("casregister").unwrap_err();
         assert!(error.ends_with("did you mean `cas-register`?"), "{error}");
         let error = ModelName::parse("list-append").unwrap_err();
-        assert!(error.starts_with("the model `list-append` needs transactions"), "{error}");
+        assert!(
+            error.starts_with("the model `list-append` needs transactions"),
+            "{error}"
+        );
         assert_eq!(NilReads::parse("unknown"), Ok(NilReads::Unknown));
         assert!(NilReads::parse("never").is_err());
     }

@@ -22,7 +22,9 @@ impl<const IS_STACK: bool> QueueOrStack<IS_STACK> {
     /// `initial` is nil, or a list that starts with the oldest element.
     pub fn new(initial: &Value) -> Result<Self, String> {
         let kind = if IS_STACK { "stack" } else { "queue" };
-        Ok(QueueOrStack { initial: parse_element_list(initial, kind)? })
+        Ok(QueueOrStack {
+            initial: parse_element_list(initial, kind)?,
+        })
     }
 }
 
@@ -51,15 +53,27 @@ impl<const IS_STACK: bool> Model for QueueOrStack<IS_STACK> {
     }
 
     fn data_type(&self) -> DataType {
-        let structure = if IS_STACK { DataType::Stack } else { DataType::Queue };
-        if self.initial.elements_of_list().is_empty() { structure } else { DataType::Other }
+        let structure = if IS_STACK {
+            DataType::Stack
+        } else {
+            DataType::Queue
+        };
+        if self.initial.elements_of_list().is_empty() {
+            structure
+        } else {
+            DataType::Other
+        }
     }
 
     fn step(&self, state: &ElementList, operation: &HistoryOperation) -> Option<ElementList> {
         if matches!(operation.f.name(), "enqueue" | "push") {
             return Some(state.copy_with_element(operation.input.clone()));
         }
-        let (removed, rest) = if IS_STACK { state.split_last() } else { state.split_first() };
+        let (removed, rest) = if IS_STACK {
+            state.split_last()
+        } else {
+            state.split_first()
+        };
         (operation.outcome != Completion::Ok || operation.output == removed).then_some(rest)
     }
 }
@@ -67,7 +81,8 @@ impl<const IS_STACK: bool> Model for QueueOrStack<IS_STACK> {
 /// The linked list starts with the newest element, so that similar states can share memory.
 ///
 /// The hash of the elements `x₀`, `x₁`, … is `x₀ + x₁ B + x₂ B² + …` modulo 2⁶⁴. The odd factor `B`
-/// has an inverse modulo 2⁶⁴. A change at either end updates the hash without a pass over the elements.
+/// has an inverse modulo 2⁶⁴. A change at either end updates the hash without a pass over the
+/// elements.
 #[derive(Clone, Debug, Default)]
 pub struct ElementList {
     last: Option<Arc<ListNode>>,
@@ -102,25 +117,61 @@ const _: () = assert!(B.wrapping_mul(B_INVERSE) == 1);
 impl ElementList {
     fn copy_with_element(&self, value: Value) -> ElementList {
         let power = B.wrapping_pow(self.length as u32);
-        let hash = self.hash.wrapping_add(hash_value(&value).wrapping_mul(power));
-        let last = Some(Arc::new(ListNode { value, previous: self.last.clone() }));
-        ElementList { last, length: self.length + 1, hash, unshared: 1, ..*self }
+        let hash = self
+            .hash
+            .wrapping_add(hash_value(&value).wrapping_mul(power));
+        let last = Some(Arc::new(ListNode {
+            value,
+            previous: self.last.clone(),
+        }));
+        ElementList {
+            last,
+            length: self.length + 1,
+            hash,
+            unshared: 1,
+            ..*self
+        }
     }
 
     fn split_last(&self) -> (Value, ElementList) {
-        let Some(node) = self.iter_newest_first().next() else { return (Value::Nil, Self::default()) };
+        let Some(node) = self.iter_newest_first().next() else {
+            return (Value::Nil, Self::default());
+        };
         let length = self.length - 1;
         let power = B.wrapping_pow(length as u32);
-        let hash = self.hash.wrapping_sub(hash_value(&node.value).wrapping_mul(power));
-        let rest = ElementList { last: node.previous.clone(), length, hash, unshared: 0, ..*self };
+        let hash = self
+            .hash
+            .wrapping_sub(hash_value(&node.value).wrapping_mul(power));
+        let rest = ElementList {
+            last: node.previous.clone(),
+            length,
+            hash,
+            unshared: 0,
+            ..*self
+        };
         (node.value.clone(), rest.free_removed_elements())
     }
 
     fn split_first(&self) -> (Value, ElementList) {
-        let Some(node) = self.iter_newest_first().last() else { return (Value::Nil, Self::default()) };
-        let hash = self.hash.wrapping_sub(hash_value(&node.value)).wrapping_mul(B_INVERSE);
+        let Some(node) = self.iter_newest_first().last() else {
+            return (Value::Nil, Self::default());
+        };
+        let hash = self
+            .hash
+            .wrapping_sub(hash_value(&node.value))
+            .wrapping_mul(B_INVERSE);
         let (last, length, removed) = (self.last.clone(), self.length - 1, self.removed + 1);
-        (node.value.clone(), ElementList { last, length, removed, hash, unshared: 0 }.free_removed_elements())
+        (
+            node.value.clone(),
+            ElementList {
+                last,
+                length,
+                removed,
+                hash,
+                unshared: 0,
+            }
+            .free_removed_elements(),
+        )
     }
 
     /// If many elements were removed, copies the remaining elements to a new list to free memory.
@@ -129,7 +180,11 @@ impl ElementList {
             return self;
         }
         let nodes: Vec<&ListNode> = self.iter_newest_first().collect();
-        nodes.into_iter().rev().map(|node| node.value.clone()).collect()
+        nodes
+            .into_iter()
+            .rev()
+            .map(|node| node.value.clone())
+            .collect()
     }
 
     fn iter_newest_first(&self) -> impl Iterator<Item = &ListNode> {
@@ -139,8 +194,15 @@ impl ElementList {
 
 impl FromIterator<Value> for ElementList {
     fn from_iter<I: IntoIterator<Item = Value>>(elements: I) -> Self {
-        let all = elements.into_iter().fold(ElementList::default(), |all, new| all.copy_with_element(new));
-        ElementList { unshared: all.length, ..all }
+        let all = elements
+            .into_iter()
+            .fold(ElementList::default(), |all, new| {
+                all.copy_with_element(new)
+            });
+        ElementList {
+            unshared: all.length,
+            ..all
+        }
     }
 }
 
@@ -149,7 +211,8 @@ impl PartialEq for ElementList {
     fn eq(&self, other: &Self) -> bool {
         let nodes = self.iter_newest_first().zip(other.iter_newest_first());
         let mut distinct = nodes.take_while(|&(a, b)| !ptr::eq(a, b));
-        (self.length, self.hash) == (other.length, other.hash) && distinct.all(|(a, b)| a.value == b.value)
+        (self.length, self.hash) == (other.length, other.hash)
+            && distinct.all(|(a, b)| a.value == b.value)
     }
 }
 
@@ -163,7 +226,10 @@ impl Hash for ElementList {
 
 impl fmt::Display for ElementList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut elements: Vec<Value> = self.iter_newest_first().map(|node| node.value.clone()).collect();
+        let mut elements: Vec<Value> = self
+            .iter_newest_first()
+            .map(|node| node.value.clone())
+            .collect();
         elements.reverse();
         Value::from(elements).fmt(f)
     }
@@ -175,7 +241,10 @@ mod tests {
     use super::*;
 
     fn create_integer_list(elements: &[i64]) -> ElementList {
-        elements.iter().map(|&element| Value::from(element)).collect()
+        elements
+            .iter()
+            .map(|&element| Value::from(element))
+            .collect()
     }
 
     #[test]
@@ -186,7 +255,8 @@ mod tests {
             apply_operation_to_state(&queue, &enqueue, &create_integer_list(&[1, 2])),
             Some(create_integer_list(&[1, 2, 3]))
         );
-        let dequeue = |output: Value, outcome| create_operation("dequeue", Value::Nil, output, outcome);
+        let dequeue =
+            |output: Value, outcome| create_operation("dequeue", Value::Nil, output, outcome);
         assert_eq!(
             apply_operation_to_state(
                 &queue,
@@ -220,7 +290,11 @@ mod tests {
             Some(create_integer_list(&[]))
         );
         assert_eq!(
-            apply_operation_to_state(&queue, &dequeue(Value::Nil, Completion::Ok), &create_integer_list(&[])),
+            apply_operation_to_state(
+                &queue,
+                &dequeue(Value::Nil, Completion::Ok),
+                &create_integer_list(&[])
+            ),
             Some(create_integer_list(&[]))
         );
     }
@@ -238,7 +312,10 @@ mod tests {
             apply_operation_to_state(&stack, &pop(3.into()), &create_integer_list(&[1, 3])),
             Some(create_integer_list(&[1]))
         );
-        assert_eq!(apply_operation_to_state(&stack, &pop(1.into()), &create_integer_list(&[1, 3])), None);
+        assert_eq!(
+            apply_operation_to_state(&stack, &pop(1.into()), &create_integer_list(&[1, 3])),
+            None
+        );
         assert_eq!(
             apply_operation_to_state(&stack, &pop(Value::Nil), &create_integer_list(&[])),
             Some(create_integer_list(&[]))
@@ -261,7 +338,8 @@ mod tests {
                 } else {
                     (list.remove(0), sequence.split_first().1)
                 };
-                let is_removed = [sequence.split_last().0, sequence.split_first().0].contains(&removed);
+                let is_removed =
+                    [sequence.split_last().0, sequence.split_first().0].contains(&removed);
                 sequence = next;
                 let fresh: ElementList = list.iter().cloned().collect();
                 let other: ElementList = list.iter().cloned().chain([1.into()]).collect();
@@ -302,7 +380,8 @@ mod tests {
             if i >= 3 {
                 queue = queue.split_first().1;
             }
-            let nodes = iter::successors(queue.last.as_deref(), |node| node.previous.as_deref()).count();
+            let nodes =
+                iter::successors(queue.last.as_deref(), |node| node.previous.as_deref()).count();
             assert!(nodes < 40, "{nodes} nodes for {} elements", queue.length);
         }
     }

@@ -4,7 +4,9 @@ use quickcheck::{Arbitrary, Gen};
 
 use super::*;
 use crate::check::tests::brute_force::{HistoryGenerator, SmallHistory};
-use crate::check::{Budget, CheckInput, FifoQueue, Kv, ModelName, Register, SelectedModel, Stack, judge};
+use crate::check::{
+    Budget, CheckInput, FifoQueue, Kv, ModelName, Register, SelectedModel, Stack, judge,
+};
 use crate::history::{Function, History};
 
 /// Finds the event that completes the first impossible operation.
@@ -20,13 +22,25 @@ fn find_violation_online<M: Model>(model: &M, history: &History) -> Option<usize
 }
 
 fn check_whole_history(case: &CheckInput) -> Option<usize> {
-    judge(case, &mut Budget::UNLIMITED.clone()).first_impossible.map(|first| first.index)
+    judge(case, &mut Budget::UNLIMITED.clone())
+        .first_impossible
+        .map(|first| first.index)
 }
 
 fn generate_small_history(model: ModelName, g: &mut Gen) -> SmallHistory {
     let noise = if bool::arbitrary(g) { 0 } else { 12 };
-    let operations = if model == ModelName::CasRegister { 24 } else { 10 };
-    HistoryGenerator { model, operations, unique: bool::arbitrary(g), noise }.generate_history(g)
+    let operations = if model == ModelName::CasRegister {
+        24
+    } else {
+        10
+    };
+    HistoryGenerator {
+        model,
+        operations,
+        unique: bool::arbitrary(g),
+        noise,
+    }
+    .generate_history(g)
 }
 
 #[test]
@@ -34,10 +48,17 @@ fn online_check_finds_first_register_violation() {
     let mut g = Gen::from_size_and_seed(100, 1);
     let mut invalid = 0;
     for round in 0..2_000 {
-        let small = generate_small_history([ModelName::Register, ModelName::CasRegister][round % 2], &mut g);
+        let small = generate_small_history(
+            [ModelName::Register, ModelName::CasRegister][round % 2],
+            &mut g,
+        );
         let register = Register(small.specification.clone());
         let expected = check_whole_history(&CheckInput::new(&small.history, &register).unwrap());
-        assert_eq!(find_violation_online(&register, &small.history), expected, "{small:?}");
+        assert_eq!(
+            find_violation_online(&register, &small.history),
+            expected,
+            "{small:?}"
+        );
         invalid += u32::from(expected.is_some());
     }
     assert!(invalid > 80, "{invalid}");
@@ -56,13 +77,18 @@ fn online_verdict_equals_verdict_on_whole_history() {
     let mut invalid = [0; 3];
     for _ in 0..600 {
         let kv = generate_small_history(ModelName::Kv, &mut g);
-        invalid[0] +=
-            u32::from(has_same_verdict(&Kv::new(&kv.specification.initial, kv.specification.nil_reads), &kv));
+        invalid[0] += u32::from(has_same_verdict(
+            &Kv::new(&kv.specification.initial, kv.specification.nil_reads),
+            &kv,
+        ));
         let (queue, stack) = (
             generate_small_history(ModelName::FifoQueue, &mut g),
             generate_small_history(ModelName::Stack, &mut g),
         );
-        invalid[1] += u32::from(has_same_verdict(&FifoQueue::new(&Value::Nil).unwrap(), &queue));
+        invalid[1] += u32::from(has_same_verdict(
+            &FifoQueue::new(&Value::Nil).unwrap(),
+            &queue,
+        ));
         invalid[2] += u32::from(has_same_verdict(&Stack::new(&Value::Nil).unwrap(), &stack));
     }
     assert!(invalid.iter().all(|&invalid| invalid > 10), "{invalid:?}");
@@ -77,7 +103,10 @@ fn generate_history_of_several_objects(g: &mut Gen) -> (Register, History) {
     };
     let smalls: Vec<SmallHistory> = (0..3).map(|_| generator.generate_history(g)).collect();
     let register = Register(smalls[0].specification.clone());
-    let mut sources: Vec<_> = smalls.into_iter().map(|small| small.history.events.into_iter()).collect();
+    let mut sources: Vec<_> = smalls
+        .into_iter()
+        .map(|small| small.history.events.into_iter())
+        .collect();
     let mut events = Vec::new();
     while sources.iter().any(|source| source.len() > 0) {
         let key = usize::arbitrary(g) % sources.len();
@@ -106,7 +135,11 @@ fn run_stops_at_first_violation_of_any_object() {
             .enumerate()
             .find_map(|(at, event)| check.push(event).unwrap().map(|first| (at, first.index)));
         let Some((at, first)) = found else {
-            assert_eq!(check.finish().map(|first| first.index), expected, "{history:?}");
+            assert_eq!(
+                check.finish().map(|first| first.index),
+                expected,
+                "{history:?}"
+            );
             continue;
         };
         assert_eq!(Some(first), expected, "{history:?}");
@@ -119,11 +152,21 @@ fn run_stops_at_first_violation_of_any_object() {
         stopped += 1;
         at_once += u32::from(at == first);
     }
-    assert!(stopped > 300 && at_once > 30 && at_once < stopped, "{stopped} stopped, {at_once} at once");
+    assert!(
+        stopped > 300 && at_once > 30 && at_once < stopped,
+        "{stopped} stopped, {at_once} at once"
+    );
 }
 
 fn generate_overlapping_operations(operations: i64) -> History {
-    let event = |process, kind, f, value| Event { process, kind, f, key: None, value, time: None };
+    let event = |process, kind, f, value| Event {
+        process,
+        kind,
+        f,
+        key: None,
+        value,
+        time: None,
+    };
     let mut events = Vec::new();
     for i in 0..operations {
         events.push(event(0, Kind::Invoke, Function::Write, i.into()));
@@ -154,7 +197,10 @@ fn violation_is_reported_within_a_few_events() {
     let mut history = generate_overlapping_operations(50);
     history.events[40].value = 3.into();
     let mut check = Online::new(&Register::default());
-    let at = history.events.iter().position(|event| check.push(event).unwrap().is_some());
+    let at = history
+        .events
+        .iter()
+        .position(|event| check.push(event).unwrap().is_some());
     // The check reports the violation after the return of the concurrent write.
     assert!(at.is_some_and(|at| (40..44).contains(&at)), "{at:?}");
     assert_eq!(check.verdict(), Verdict::Invalid);
@@ -162,13 +208,29 @@ fn violation_is_reported_within_a_few_events() {
 
 #[test]
 fn contradictory_events_are_errors() {
-    let event = |kind| Event { process: 1, kind, f: Function::Write, key: None, value: 1.into(), time: None };
+    let event = |kind| Event {
+        process: 1,
+        kind,
+        f: Function::Write,
+        key: None,
+        value: 1.into(),
+        time: None,
+    };
     let mut check = Online::new(&Register::default());
     assert_eq!(check.push(&event(Kind::Ok)).unwrap_err().line, 1);
     assert!(check.push(&event(Kind::Invoke)).is_ok());
     assert_eq!(check.push(&event(Kind::Invoke)).unwrap_err().line, 3);
-    let other = Event { f: Function::Read, ..event(Kind::Ok) };
-    assert!(check.push(&other).unwrap_err().message.contains("returns from `read` instead of `write`"));
+    let other = Event {
+        f: Function::Read,
+        ..event(Kind::Ok)
+    };
+    assert!(
+        check
+            .push(&other)
+            .unwrap_err()
+            .message
+            .contains("returns from `read` instead of `write`")
+    );
 }
 
 #[test]
@@ -184,10 +246,23 @@ fn online_check_supports_models_selected_by_name() {
     };
     let mut check = consensus.create_online_check(1 << 10);
     let mut found = Vec::new();
-    for (process, key, proposed, decided) in [(0, "a", 1, 1), (1, "b", 2, 2), (0, "b", 3, 2), (1, "a", 4, 4)]
-    {
-        check.push(&propose(process, Kind::Invoke, key, proposed)).unwrap();
-        found.extend(check.push(&propose(process, Kind::Ok, key, decided)).unwrap());
+    for (process, key, proposed, decided) in [
+        (0, "a", 1, 1),
+        (1, "b", 2, 2),
+        (0, "b", 3, 2),
+        (1, "a", 4, 4),
+    ] {
+        check
+            .push(&propose(process, Kind::Invoke, key, proposed))
+            .unwrap();
+        found.extend(
+            check
+                .push(&propose(process, Kind::Ok, key, decided))
+                .unwrap(),
+        );
     }
-    assert_eq!(found.iter().map(|first| first.index).collect::<Vec<_>>(), [7]);
+    assert_eq!(
+        found.iter().map(|first| first.index).collect::<Vec<_>>(),
+        [7]
+    );
 }

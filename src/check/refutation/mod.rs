@@ -1,6 +1,7 @@
 //! Finds results that are impossible in every order of the operations.
 //!
-//! Deciding whether a legal order exists is NP-complete. Simple contradictions are found in near-linear time:
+//! Deciding whether a legal order exists is NP-complete. Simple contradictions are found in
+//! near-linear time:
 //! * A read returned a value that no client had written.
 //! * A read returned a value that had been overwritten before the read started.
 //! * An element was removed more often than it had been added.
@@ -17,7 +18,9 @@ use registers::RegisterAccesses;
 
 use super::automaton::NONE;
 use super::linearizability::SortedEvents;
-use super::models::{ConsensusObject, Counter, FencedLock, FifoQueue, Kv, MultiRegister, parse_transaction};
+use super::models::{
+    ConsensusObject, Counter, FencedLock, FifoQueue, Kv, MultiRegister, parse_transaction,
+};
 use super::partition::{NEVER, OperationEntry};
 use super::{CheckInput, HistoryPartition, Set, Stack, UnorderedQueue};
 use crate::base::HashTable;
@@ -34,7 +37,8 @@ pub(super) enum RefutationReason {
     NoSource(Value),
     Overwritten(Value, u32),
     Taken(Value, u32),
-    /// The result lacks an element. The `u32` is the index of the `add`, or [`NONE`] for an initial element.
+    /// The result lacks an element. The `u32` is the index of the `add`, or [`NONE`] for an initial
+    /// element.
     Missing(Value, u32),
     NotEmpty,
     OutOfRange(i128, i128),
@@ -50,14 +54,22 @@ pub(super) struct ImpossibleResults {
 
 impl ImpossibleResults {
     pub(super) fn new(case: &CheckInput) -> Self {
-        let by_partition: Vec<Option<Refutation>> =
-            case.partitions.iter().map(|partition| find_impossible_result(case, partition)).collect();
+        let by_partition: Vec<Option<Refutation>> = case
+            .partitions
+            .iter()
+            .map(|partition| find_impossible_result(case, partition))
+            .collect();
         let returned = |(operation, _): &Refutation| case.operations[*operation as usize].returned;
-        ImpossibleResults { first: by_partition.iter().flatten().filter_map(returned).min(), by_partition }
+        ImpossibleResults {
+            first: by_partition.iter().flatten().filter_map(returned).min(),
+            by_partition,
+        }
     }
 
     pub(super) fn find_invalid_operation(&self, place: usize) -> Option<usize> {
-        self.by_partition[place].as_ref().map(|(operation, _)| *operation as usize)
+        self.by_partition[place]
+            .as_ref()
+            .map(|(operation, _)| *operation as usize)
     }
 }
 
@@ -83,38 +95,64 @@ fn find_impossible_result(case: &CheckInput, partition: &HistoryPartition) -> Op
     } else if let Some(ConsensusObject { initial }) = model.downcast_ref() {
         refute_decision(case, partition, initial)
     } else {
-        model.downcast_ref::<FencedLock>().and_then(|_| refute_fencing_token(case, partition))
+        model
+            .downcast_ref::<FencedLock>()
+            .and_then(|_| refute_fencing_token(case, partition))
     }
 }
 
-/// Explains why `operation` is impossible, and returns the index of a contradicting operation, if any.
+/// Explains why `operation` is impossible, and returns the index of a contradicting operation, if
+/// any.
 pub(super) fn explain_impossible_result(
     case: &CheckInput,
     partition: &HistoryPartition,
     operation: usize,
 ) -> Option<(String, Option<u32>)> {
-    use RefutationReason::{Contradicts, Missing, NoSource, NotEmpty, OutOfRange, Overwritten, Taken};
+    use RefutationReason::{
+        Contradicts, Missing, NoSource, NotEmpty, OutOfRange, Overwritten, Taken,
+    };
 
     let impossible = &case.operations[operation];
     if matches!(impossible.f, Function::Acquire | Function::Release) && !partition.computes {
-        // Mutex operations return no values, so the report lists the possible states instead of a reason.
+        // Mutex operations return no values, so the report lists the possible states instead of a
+        // reason.
         return None;
     }
-    let (_, reason) = find_impossible_result(case, partition).filter(|(at, _)| *at as usize == operation)?;
-    let name = |at: u32| case.create_reported_operation(at as usize).map_or(String::new(), |o| o.to_string());
+    let (_, reason) =
+        find_impossible_result(case, partition).filter(|(at, _)| *at as usize == operation)?;
+    let name = |at: u32| {
+        case.create_reported_operation(at as usize)
+            .map_or(String::new(), |o| o.to_string())
+    };
     // The explanation ends with a description of the operation `cause`.
     let (text, cause) = match reason {
         NoSource(value) => {
             let text = value.to_short_text();
             let failed = find_failed_write(case, impossible, &value).map(name);
-            let written = failed.map(|by| format!("{text} was only written by a failed operation, {by}"));
-            (written.unwrap_or_else(|| format!("no operation had written {text}")), None)
+            let written =
+                failed.map(|by| format!("{text} was only written by a failed operation, {by}"));
+            (
+                written.unwrap_or_else(|| format!("no operation had written {text}")),
+                None,
+            )
         }
-        Overwritten(value, by) => (value.to_short_text() + " had been overwritten by ", Some(by)),
-        Taken(value, by) => (value.to_short_text() + " had already been taken by ", Some(by)),
-        Missing(value, NONE) => (format!("the initial element {} is missing", value.to_short_text()), None),
+        Overwritten(value, by) => (
+            value.to_short_text() + " had been overwritten by ",
+            Some(by),
+        ),
+        Taken(value, by) => (
+            value.to_short_text() + " had already been taken by ",
+            Some(by),
+        ),
+        Missing(value, NONE) => (
+            format!("the initial element {} is missing", value.to_short_text()),
+            None,
+        ),
         Missing(value, by) => (value.to_short_text() + " is missing after ", Some(by)),
-        NotEmpty => ("more elements had been added than can have been removed".to_owned(), None),
+        NotEmpty => (
+            "more elements had been added than can have been removed".to_owned(),
+            None,
+        ),
         OutOfRange(min, max) => (format!("the sum was between {min} and {max}"), None),
         Contradicts(other) => ("this contradicts ".to_owned(), Some(other)),
     };
@@ -122,15 +160,24 @@ pub(super) fn explain_impossible_result(
 }
 
 impl CheckInput {
-    /// Names the way in which a result is impossible. `returned` is the history event with the result.
+    /// Names the way in which a result is impossible. `returned` is the history event with the
+    /// result.
     pub(crate) fn classify_impossible_result(&self, returned: usize) -> &'static str {
-        use RefutationReason::{Contradicts, Missing, NoSource, NotEmpty, OutOfRange, Overwritten, Taken};
+        use RefutationReason::{
+            Contradicts, Missing, NoSource, NotEmpty, OutOfRange, Overwritten, Taken,
+        };
 
         let is_impossible = |operation: &HistoryOperation| operation.returned == Some(returned);
-        let refuted =
-            self.operations.iter().find(|operation| is_impossible(operation)).and_then(|impossible| {
+        let refuted = self
+            .operations
+            .iter()
+            .find(|operation| is_impossible(operation))
+            .and_then(|impossible| {
                 let object = self.model.key_of_operation(impossible);
-                let partition = self.partitions.iter().find(|partition| partition.key.as_ref() == object)?;
+                let partition = self
+                    .partitions
+                    .iter()
+                    .find(|partition| partition.key.as_ref() == object)?;
                 let (index, reason) = find_impossible_result(self, partition)?;
                 is_impossible(&self.operations[index as usize]).then_some((impossible, reason))
             });
@@ -151,7 +198,11 @@ impl CheckInput {
     }
 }
 
-fn find_failed_write(case: &CheckInput, impossible: &HistoryOperation, value: &Value) -> Option<u32> {
+fn find_failed_write(
+    case: &CheckInput,
+    impossible: &HistoryOperation,
+    value: &Value,
+) -> Option<u32> {
     let object = case.model.key_of_operation(impossible);
     let is_source = |operation: &HistoryOperation| {
         Some(operation.invoked) < impossible.returned
@@ -159,7 +210,10 @@ fn find_failed_write(case: &CheckInput, impossible: &HistoryOperation, value: &V
             && tries_to_write_value(operation, value)
             && case.model.key_of_operation(operation) == object
     };
-    case.operations.iter().position(is_source).map(|operation| operation as u32)
+    case.operations
+        .iter()
+        .position(is_source)
+        .map(|operation| operation as u32)
 }
 
 fn tries_to_write_value(operation: &HistoryOperation, value: &Value) -> bool {
@@ -172,9 +226,13 @@ fn tries_to_write_value(operation: &HistoryOperation, value: &Value) -> bool {
             if parse_transaction(parts).is_ok_and(|steps| !steps.is_empty()) =>
         {
             let accesses = parse_transaction(parts).unwrap_or_default();
-            accesses.iter().any(|access| access.is_write && access.value == value)
+            accesses
+                .iter()
+                .any(|access| access.is_write && access.value == value)
         }
-        (Function::Add, input) if matches!(value, Value::List(elements) if elements.contains(input)) => true,
+        (Function::Add, input) if matches!(value, Value::List(elements) if elements.contains(input)) => {
+            true
+        }
         (_, input) => !input.is_nil() && input == value,
     }
 }
@@ -188,7 +246,9 @@ fn list_events_by_time(partition: &HistoryPartition) -> impl Iterator<Item = (u3
             at[ret as usize] = 2 * entry + 1;
         }
     }
-    at.into_iter().filter(|&event| event != NONE).map(|event| (event / 2, event.is_multiple_of(2)))
+    at.into_iter()
+        .filter(|&event| event != NONE)
+        .map(|event| (event / 2, event.is_multiple_of(2)))
 }
 
 /// Upper bound on the number of elements that a pending `drain` removes.
@@ -197,12 +257,20 @@ const DRAINED_MAX: usize = 1 << 40;
 /// Two rules refute operations on queues and stacks:
 /// 1. A value cannot be removed more often than it was added.
 /// 2. A queue is not empty if more elements were added than can have been removed.
-fn refute_removal(case: &CheckInput, partition: &HistoryPartition, initial: &Value) -> Option<Refutation> {
+fn refute_removal(
+    case: &CheckInput,
+    partition: &HistoryPartition,
+    initial: &Value,
+) -> Option<Refutation> {
     const NEW: (u32, u32) = (0, NONE);
     let is_add = |operation: &HistoryOperation| matches!(operation.f.name(), "enqueue" | "push");
-    // For each value, `counts` contains the number of copies left and the last operation that removed a copy.
+    // For each value, `counts` contains the number of copies left and the last operation that
+    // removed a copy.
     let mut counts: HashTable<&Value, (u32, u32)> = HashTable::new();
-    initial.elements_of_list().iter().for_each(|value| counts.get_or_insert_with(value, || NEW).0 += 1);
+    initial
+        .elements_of_list()
+        .iter()
+        .for_each(|value| counts.get_or_insert_with(value, || NEW).0 += 1);
     let (mut added, mut taken_max) = (initial.elements_of_list().len(), 0);
     let mut added_before = vec![0; partition.entries.len()];
     for (number, is_call) in list_events_by_time(partition) {
@@ -224,13 +292,28 @@ fn refute_removal(case: &CheckInput, partition: &HistoryPartition, initial: &Val
             }
             (false, false) => {
                 let HistoryOperation { output, .. } = operation;
-                let taken = if is_drain { output.elements_of_list() } else { std::slice::from_ref(output) };
-                taken_max -= if is_drain { DRAINED_MAX - taken.len() } else { 0 };
+                let taken = if is_drain {
+                    output.elements_of_list()
+                } else {
+                    std::slice::from_ref(output)
+                };
+                taken_max -= if is_drain {
+                    DRAINED_MAX - taken.len()
+                } else {
+                    0
+                };
                 for value in taken {
                     let (left, taker) = counts.get_or_insert_with(value, || NEW);
                     match (*left, *taker) {
-                        (0, NONE) => return Some((entry.source, RefutationReason::NoSource(value.clone()))),
-                        (0, by) => return Some((entry.source, RefutationReason::Taken(value.clone(), by))),
+                        (0, NONE) => {
+                            return Some((entry.source, RefutationReason::NoSource(value.clone())));
+                        }
+                        (0, by) => {
+                            return Some((
+                                entry.source,
+                                RefutationReason::Taken(value.clone(), by),
+                            ));
+                        }
                         _ => (*left, *taker) = (*left - 1, entry.source),
                     }
                 }
@@ -241,10 +324,20 @@ fn refute_removal(case: &CheckInput, partition: &HistoryPartition, initial: &Val
 }
 
 /// A read returns every element that was added before the read, and no element that is added later.
-fn refute_set_read(case: &CheckInput, partition: &HistoryPartition, initial: &Value) -> Option<Refutation> {
-    // Each pair contains an element and its first completed `add`, or `NONE` for an initial element.
-    let mut added: Vec<(&Value, _)> = initial.elements_of_list().iter().map(|value| (value, NONE)).collect();
-    // `known` maps each element to its index in `added`, and to the last read that returned the element.
+fn refute_set_read(
+    case: &CheckInput,
+    partition: &HistoryPartition,
+    initial: &Value,
+) -> Option<Refutation> {
+    // Each pair contains an element and its first completed `add`, or `NONE` for an initial
+    // element.
+    let mut added: Vec<(&Value, _)> = initial
+        .elements_of_list()
+        .iter()
+        .map(|value| (value, NONE))
+        .collect();
+    // `known` maps each element to its index in `added`, and to the last read that returned the
+    // element.
     let mut known: HashTable<&Value, (usize, u32)> = HashTable::new();
     for (index, &(value, _)) in added.iter().enumerate() {
         known.insert(value, (index, NONE));
@@ -252,7 +345,9 @@ fn refute_set_read(case: &CheckInput, partition: &HistoryPartition, initial: &Va
     let mut added_before = vec![0; partition.entries.len()];
     for (entry, is_call) in list_events_by_time(partition) {
         let operation = partition.entries[entry as usize].source;
-        let HistoryOperation { f, input, output, .. } = &case.operations[operation as usize];
+        let HistoryOperation {
+            f, input, output, ..
+        } = &case.operations[operation as usize];
         if f.name() == "add" {
             let (index, _) = known.get_or_insert_with(input, || (usize::MAX, NONE));
             if !is_call && *index == usize::MAX {
@@ -272,29 +367,46 @@ fn refute_set_read(case: &CheckInput, partition: &HistoryPartition, initial: &Va
                 found += usize::from(!is_repeated && *index < required);
             }
             if found < required {
-                let last_read = |value: &&Value| known.get(value).map_or(NONE, |(_, last_read)| *last_read);
-                let missing = added[..required].iter().filter(|(value, _)| last_read(value) != operation);
+                let last_read =
+                    |value: &&Value| known.get(value).map_or(NONE, |(_, last_read)| *last_read);
+                let missing = added[..required]
+                    .iter()
+                    .filter(|(value, _)| last_read(value) != operation);
                 let (value, add) = missing.min_by_key(|(_, add)| add.wrapping_add(1))?;
-                return Some((operation, RefutationReason::Missing(Value::clone(value), *add)));
+                return Some((
+                    operation,
+                    RefutationReason::Missing(Value::clone(value), *add),
+                ));
             }
         }
     }
     None
 }
 
-/// Finds reads of a counter that returned an impossible sum. Additions during a read allow several sums.
-fn refute_counter_read(case: &CheckInput, partition: &HistoryPartition, initial: i64) -> Option<Refutation> {
+/// Finds reads of a counter that returned an impossible sum. Additions during a read allow several
+/// sums.
+fn refute_counter_read(
+    case: &CheckInput,
+    partition: &HistoryPartition,
+    initial: i64,
+) -> Option<Refutation> {
     let initial = i128::from(initial);
     // Each array contains the sum of all negative additions and the sum of all positive additions.
     let (mut returned, mut called) = ([0_i128; 2], [0_i128; 2]);
-    let mut inputs = partition.entries.iter().map(|entry| &case.operations[entry.source as usize].input);
+    let mut inputs = partition
+        .entries
+        .iter()
+        .map(|entry| &case.operations[entry.source as usize].input);
     let only_grows = !inputs.any(|input| matches!(input, Value::Int(..0)));
     let mut read_max = i128::MIN;
-    // For each read, `before` contains the sums of all earlier additions and the largest earlier result.
+    // For each read, `before` contains the sums of all earlier additions and the largest earlier
+    // result.
     let mut before = vec![(returned, read_max); partition.entries.len()];
     for (entry, is_call) in list_events_by_time(partition) {
         let operation = partition.entries[entry as usize].source;
-        let HistoryOperation { f, input, output, .. } = &case.operations[operation as usize];
+        let HistoryOperation {
+            f, input, output, ..
+        } = &case.operations[operation as usize];
         match (f.name(), input, output) {
             ("add", &Value::Int(number), _) => {
                 let sums = if is_call { &mut called } else { &mut returned };
@@ -303,7 +415,10 @@ fn refute_counter_read(case: &CheckInput, partition: &HistoryPartition, initial:
             _ if is_call => before[entry as usize] = (returned, read_max),
             (_, _, &Value::Int(sum)) => {
                 let ([negative, positive], earlier_max) = before[entry as usize];
-                let (mut min, max) = (initial + positive + called[0], initial + negative + called[1]);
+                let (mut min, max) = (
+                    initial + positive + called[0],
+                    initial + negative + called[1],
+                );
                 if only_grows {
                     min = min.max(earlier_max);
                     read_max = read_max.max(sum.into());
@@ -318,8 +433,13 @@ fn refute_counter_read(case: &CheckInput, partition: &HistoryPartition, initial:
     None
 }
 
-/// All operations return the same value: the initial value, or one proposed before the first response.
-fn refute_decision(case: &CheckInput, partition: &HistoryPartition, initial: &Value) -> Option<Refutation> {
+/// All operations return the same value: the initial value, or one proposed before the first
+/// response.
+fn refute_decision(
+    case: &CheckInput,
+    partition: &HistoryPartition,
+    initial: &Value,
+) -> Option<Refutation> {
     let completed = SortedEvents::new(&partition.entries, partition.end).done;
     let first_return = completed.first()?.ret;
     let mut decision: Option<(&Value, u32)> = None;
@@ -329,10 +449,17 @@ fn refute_decision(case: &CheckInput, partition: &HistoryPartition, initial: &Va
             _ if result.is_nil() || decision.is_some_and(|(value, _)| value == result) => {}
             Some((_, other)) => return Some((entry.source, RefutationReason::Contradicts(other))),
             None => {
-                let early = partition.entries.iter().take_while(|entry| entry.call < first_return);
-                let mut proposals = early.map(|entry| &case.operations[entry.source as usize].input);
-                let has_source =
-                    if initial.is_nil() { proposals.any(|value| value == result) } else { initial == result };
+                let early = partition
+                    .entries
+                    .iter()
+                    .take_while(|entry| entry.call < first_return);
+                let mut proposals =
+                    early.map(|entry| &case.operations[entry.source as usize].input);
+                let has_source = if initial.is_nil() {
+                    proposals.any(|value| value == result)
+                } else {
+                    initial == result
+                };
                 if !has_source {
                     return Some((entry.source, RefutationReason::NoSource(result.clone())));
                 }
@@ -343,23 +470,38 @@ fn refute_decision(case: &CheckInput, partition: &HistoryPartition, initial: &Va
     None
 }
 
-/// An `acquire` returns a greater token than all earlier `acquire` operations. All tokens are different.
+/// An `acquire` returns a greater token than all earlier `acquire` operations. All tokens are
+/// different.
 fn refute_fencing_token(case: &CheckInput, partition: &HistoryPartition) -> Option<Refutation> {
-    // Each element contains a return time, the largest token so far, and the operation that returned it.
+    // Each element contains a return time, the largest token so far, and the operation that
+    // returned it.
     let mut largest: Vec<(u32, i64, u32)> = Vec::new();
     let mut owners: HashTable<i64, u32> = HashTable::new();
     for entry in SortedEvents::new(&partition.entries, partition.end).done {
         let operation = &case.operations[entry.source as usize];
-        let (Value::Int(token), "acquire") = (&operation.output, operation.f.name()) else { continue };
+        let (Value::Int(token), "acquire") = (&operation.output, operation.f.name()) else {
+            continue;
+        };
         let before = largest.partition_point(|&(ret, ..)| ret < entry.call);
-        let greater = before.checked_sub(1).map(|last| largest[last]).filter(|(_, other, _)| other >= token);
-        let other = greater.map_or(NONE, |(.., by)| by).min(owners.get(token).copied().unwrap_or(NONE));
+        let greater = before
+            .checked_sub(1)
+            .map(|last| largest[last])
+            .filter(|(_, other, _)| other >= token);
+        let other = greater
+            .map_or(NONE, |(.., by)| by)
+            .min(owners.get(token).copied().unwrap_or(NONE));
         if other != NONE {
             return Some((entry.source, RefutationReason::Contradicts(other)));
         }
         owners.insert(*token, entry.source);
-        let (max, by) = largest.last().map_or((*token, entry.source), |&(_, max, by)| (max, by));
-        largest.push(if *token >= max { (entry.ret, *token, entry.source) } else { (entry.ret, max, by) });
+        let (max, by) = largest
+            .last()
+            .map_or((*token, entry.source), |&(_, max, by)| (max, by));
+        largest.push(if *token >= max {
+            (entry.ret, *token, entry.source)
+        } else {
+            (entry.ret, max, by)
+        });
     }
     None
 }

@@ -1,10 +1,12 @@
 //! Finds impossible results of operations on registers and strings, and of transactions.
 //!
-//! A *source* of a value is a write of the value, or the initial state. Results must satisfy three rules:
-//! 1. A read returns the initial value, or the value of a write that started before the read returned. A read
-//!    cannot return a value that was overwritten before the read started.
+//! A *source* of a value is a write of the value, or the initial state. Results must satisfy three
+//! rules:
+//! 1. A read returns the initial value, or the value of a write that started before the read
+//!    returned. A read cannot return a value that was overwritten before the read started.
 //! 2. For each write of a value, at most one compare-and-set operation can replace the value.
-//! 3. A read can return a string only after clients have written or appended all parts of the string.
+//! 3. A read can return a string only after clients have written or appended all parts of the
+//!    string.
 //!
 //! An `append` counts as a write of every string that ends with the appended text.
 
@@ -18,7 +20,8 @@ use crate::check::partition::OperationEntry;
 use crate::check::{CheckInput, HistoryPartition, Kv, MultiRegister, NilReads};
 use crate::history::{Completion, Function, HistoryOperation, Value};
 
-/// `reads` and `writes` are the numbers of the values that an operation reads and writes, or [`NONE`].
+/// `reads` and `writes` are the numbers of the values that an operation reads and writes, or
+/// [`NONE`].
 #[derive(Clone, Copy, Debug)]
 struct RegisterAccess {
     register: u32,
@@ -33,7 +36,8 @@ pub(super) struct RegisterAccesses {
     starts: Vec<u32>,
     registers: usize,
     is_initial: Vec<bool>,
-    /// If `values` is empty, [`RegisterAccesses::find_accessed_value`] reads the values from the operations.
+    /// If `values` is empty, [`RegisterAccesses::find_accessed_value`] reads the values from the
+    /// operations.
     values: Vec<Value>,
     /// For each string, lists the appended texts that are suffixes of the string.
     pieces: Vec<Vec<u32>>,
@@ -41,7 +45,8 @@ pub(super) struct RegisterAccesses {
     completion_times: Vec<u32>,
 }
 
-/// This number is added to the time of each write, which reserves 0 for no write and 1 for the initial value.
+/// This number is added to the time of each write, which reserves 0 for no write and 1 for the
+/// initial value.
 const TIME_SHIFT: u32 = 2;
 const INITIAL: u32 = 1;
 
@@ -68,85 +73,177 @@ impl LatestWritesOfValue {
 
 impl RegisterAccesses {
     pub(super) fn from_reads_and_writes(partition: &HistoryPartition) -> Self {
-        let access = |e: &OperationEntry| RegisterAccess { register: 0, reads: e.guard, writes: e.leaves };
+        let access = |e: &OperationEntry| RegisterAccess {
+            register: 0,
+            reads: e.guard,
+            writes: e.leaves,
+        };
         let all = partition.entries.iter().map(access).collect();
         let starts = (0..=partition.entries.len() as u32).collect();
-        let is_initial = (0..partition.states.len()).map(|state| state == 0).collect();
-        RegisterAccesses { all, starts, registers: 1, is_initial, ..RegisterAccesses::default() }
+        let is_initial = (0..partition.states.len())
+            .map(|state| state == 0)
+            .collect();
+        RegisterAccesses {
+            all,
+            starts,
+            registers: 1,
+            is_initial,
+            ..RegisterAccesses::default()
+        }
     }
 
-    pub(super) fn from_kv_history(case: &CheckInput, partition: &HistoryPartition, kv: &Kv) -> Option<Self> {
+    pub(super) fn from_kv_history(
+        case: &CheckInput,
+        partition: &HistoryPartition,
+        kv: &Kv,
+    ) -> Option<Self> {
         use ValueOrAppendedText::{Piece, Whole};
 
         let mut strings = StringTable::default();
         let initial = strings.intern(Whole, value_as_str(&kv.initial)?);
         let mut all = Vec::with_capacity(partition.entries.len());
         for entry in &partition.entries {
-            let HistoryOperation { f, input, output, outcome, .. } = &case.operations[entry.source as usize];
+            let HistoryOperation {
+                f,
+                input,
+                output,
+                outcome,
+                ..
+            } = &case.operations[entry.source as usize];
             let (read, written) = match f {
                 Function::Append => (None, Some((Piece, input))),
-                Function::Cas => input.as_pair().map(|(old, new)| (Some(old), Some((Whole, new))))?,
+                Function::Cas => input
+                    .as_pair()
+                    .map(|(old, new)| (Some(old), Some((Whole, new))))?,
                 Function::Put | Function::Write => (None, Some((Whole, input))),
                 _ => {
                     let is_unknown = output.is_nil() && kv.nil_reads == NilReads::Unknown;
-                    (Some(output).filter(|_| *outcome == Completion::Ok && !is_unknown), None)
+                    (
+                        Some(output).filter(|_| *outcome == Completion::Ok && !is_unknown),
+                        None,
+                    )
                 }
             };
-            let reads = if let Some(text) = read { strings.intern(Whole, value_as_str(text)?) } else { NONE };
+            let reads = if let Some(text) = read {
+                strings.intern(Whole, value_as_str(text)?)
+            } else {
+                NONE
+            };
             let writes = match written {
                 Some((Piece, value)) if value_as_str(value)?.is_empty() => NONE,
-                Some((form, value)) => strings.record_write_time(form, value_as_str(value)?, entry.call),
+                Some((form, value)) => {
+                    strings.record_write_time(form, value_as_str(value)?, entry.call)
+                }
                 None => NONE,
             };
             let writes = if writes == reads { NONE } else { writes };
-            all.push(RegisterAccess { register: 0, reads, writes });
+            all.push(RegisterAccess {
+                register: 0,
+                reads,
+                writes,
+            });
         }
         strings.called[initial as usize] = 0;
         let mut is_read = vec![false; strings.all.len()];
-        all.iter().filter(|access| access.reads != NONE).for_each(|a| is_read[a.reads as usize] = true);
+        all.iter()
+            .filter(|access| access.reads != NONE)
+            .for_each(|a| is_read[a.reads as usize] = true);
         let starts = (0..=all.len() as u32).collect();
-        let is_initial = (0..strings.all.len() as u32).map(|string| string == initial).collect();
+        let is_initial = (0..strings.all.len() as u32)
+            .map(|string| string == initial)
+            .collect();
         let pieces = strings.list_appended_suffixes(&is_read);
         let completion_times = strings.find_earliest_write_times(&is_read);
-        let values = strings.all.iter().map(|(_, text)| Value::from(*text)).collect();
-        Some(RegisterAccesses { all, starts, registers: 1, is_initial, values, pieces, completion_times })
+        let values = strings
+            .all
+            .iter()
+            .map(|(_, text)| Value::from(*text))
+            .collect();
+        Some(RegisterAccesses {
+            all,
+            starts,
+            registers: 1,
+            is_initial,
+            values,
+            pieces,
+            completion_times,
+        })
     }
 
-    pub(super) fn from_txns(case: &CheckInput, partition: &HistoryPartition, model: &MultiRegister) -> Self {
-        let mut accesses = RegisterAccesses { starts: vec![0], ..RegisterAccesses::default() };
+    pub(super) fn from_txns(
+        case: &CheckInput,
+        partition: &HistoryPartition,
+        model: &MultiRegister,
+    ) -> Self {
+        let mut accesses = RegisterAccesses {
+            starts: vec![0],
+            ..RegisterAccesses::default()
+        };
         let (mut registers, mut numbers) = (HashTable::new(), HashTable::new());
         for entry in &partition.entries {
-            let HistoryOperation { input, output, outcome, .. } = &case.operations[entry.source as usize];
+            let HistoryOperation {
+                input,
+                output,
+                outcome,
+                ..
+            } = &case.operations[entry.source as usize];
             let is_completed = *outcome == Completion::Ok;
             let from = accesses.all.len();
-            for step in parse_transaction(if is_completed { output } else { input }).unwrap_or_default() {
+            for step in
+                parse_transaction(if is_completed { output } else { input }).unwrap_or_default()
+            {
                 let (writes, name, value) = (step.is_write, step.register, step.value);
                 let next = accesses.registers as u32;
                 let register = *registers.get_or_insert_with(name, || next);
                 if register == next {
                     accesses.registers += 1;
                     let initial = model.find_initial_value(name);
-                    numbers.insert((register, initial), accesses.add_register_value(initial, true));
+                    numbers.insert(
+                        (register, initial),
+                        accesses.add_register_value(initial, true),
+                    );
                 }
-                let is_known = is_completed && !(value.is_nil() && model.nil_reads == NilReads::Unknown);
+                let is_known =
+                    is_completed && !(value.is_nil() && model.nil_reads == NilReads::Unknown);
                 if !writes && !is_known {
                     continue;
                 }
-                let number = *numbers
-                    .get_or_insert_with((register, value), || accesses.add_register_value(value, false));
-                match accesses.all[from..].iter_mut().find(|access| access.register == register) {
+                let number = *numbers.get_or_insert_with((register, value), || {
+                    accesses.add_register_value(value, false)
+                });
+                match accesses.all[from..]
+                    .iter_mut()
+                    .find(|access| access.register == register)
+                {
                     Some(access) if writes => access.writes = number,
                     Some(access) => {
-                        let current = if access.writes == NONE { access.reads } else { access.writes };
+                        let current = if access.writes == NONE {
+                            access.reads
+                        } else {
+                            access.writes
+                        };
                         if current != number {
-                            // A read that contradicts its transaction counts as a read of an unwritten value.
+                            // A read that contradicts its transaction counts as a read of an
+                            // unwritten value.
                             let reads = accesses.add_register_value(value, false);
-                            accesses.all.push(RegisterAccess { register, reads, writes: NONE });
+                            accesses.all.push(RegisterAccess {
+                                register,
+                                reads,
+                                writes: NONE,
+                            });
                         }
                     }
                     None => {
-                        let (reads, writes) = if writes { (NONE, number) } else { (number, NONE) };
-                        accesses.all.push(RegisterAccess { register, reads, writes });
+                        let (reads, writes) = if writes {
+                            (NONE, number)
+                        } else {
+                            (number, NONE)
+                        };
+                        accesses.all.push(RegisterAccess {
+                            register,
+                            reads,
+                            writes,
+                        });
                     }
                 }
             }
@@ -161,41 +258,69 @@ impl RegisterAccesses {
         self.values.len() as u32 - 1
     }
 
-    pub(super) fn refute_read(&self, case: &CheckInput, partition: &HistoryPartition) -> Option<Refutation> {
+    pub(super) fn refute_read(
+        &self,
+        case: &CheckInput,
+        partition: &HistoryPartition,
+    ) -> Option<Refutation> {
         let mut sources = vec![LatestWritesOfValue::default(); self.is_initial.len()];
-        for (sources, _) in sources.iter_mut().zip(&self.is_initial).filter(|(_, is_initial)| **is_initial) {
+        for (sources, _) in sources
+            .iter_mut()
+            .zip(&self.is_initial)
+            .filter(|(_, is_initial)| **is_initial)
+        {
             sources.record_write(NONE, INITIAL);
         }
-        // For each value, counts the operations that replaced the value, and stores the last such operation.
+        // For each value, counts the operations that replaced the value, and stores the last such
+        // operation.
         let mut taken = vec![(0, NONE); self.is_initial.len()];
-        // For each access, `last_write_before` contains the last write that ended before the access began.
+        // For each access, `last_write_before` contains the last write that ended before the access
+        // began.
         let mut last_write = vec![(0, NONE); self.registers];
         let mut last_write_before = vec![(0, NONE); self.all.len()];
         for (number, is_call) in list_events_by_time(partition) {
             let entry = &partition.entries[number as usize];
-            let range = self.starts[number as usize] as usize..self.starts[number as usize + 1] as usize;
+            let range =
+                self.starts[number as usize] as usize..self.starts[number as usize + 1] as usize;
             if is_call {
                 for index in range {
-                    let RegisterAccess { register, writes, .. } = self.all[index];
+                    let RegisterAccess {
+                        register, writes, ..
+                    } = self.all[index];
                     last_write_before[index] = last_write[register as usize];
                     if writes != NONE {
-                        sources[writes as usize].record_write(number, entry.ret.saturating_add(TIME_SHIFT));
+                        sources[writes as usize]
+                            .record_write(number, entry.ret.saturating_add(TIME_SHIFT));
                     }
                 }
                 continue;
             }
             for index in range {
-                let RegisterAccess { register, reads, writes } = self.all[index];
+                let RegisterAccess {
+                    register,
+                    reads,
+                    writes,
+                } = self.all[index];
                 if reads != NONE {
                     let pieces = self.pieces.get(reads as usize).into_iter().flatten();
-                    let sources = iter::once(&reads).chain(pieces).map(|&value| &sources[value as usize]);
+                    let sources = iter::once(&reads)
+                        .chain(pieces)
+                        .map(|&value| &sources[value as usize]);
                     let returns = sources.clone().map(|sources| {
-                        if sources.last == number { sources.other_return } else { sources.last_return }
+                        if sources.last == number {
+                            sources.other_return
+                        } else {
+                            sources.last_return
+                        }
                     });
                     let latest = returns.max().unwrap_or(0);
-                    let is_whole = self.completion_times.get(reads as usize).is_none_or(|&at| at < entry.ret);
+                    let is_whole = self
+                        .completion_times
+                        .get(reads as usize)
+                        .is_none_or(|&at| at < entry.ret);
                     let refuted = |reason| Some((entry.source, reason));
-                    let value = || self.find_accessed_value(&case.operations[entry.source as usize], reads);
+                    let value =
+                        || self.find_accessed_value(&case.operations[entry.source as usize], reads);
                     let index_of = |entry: u32| partition.entries[entry as usize].source;
                     let (called, by) = last_write_before[index];
                     if latest == 0 || !is_whole {
@@ -222,7 +347,11 @@ impl RegisterAccesses {
     }
 
     fn find_accessed_value(&self, operation: &HistoryOperation, number: u32) -> Value {
-        match (self.values.get(number as usize), &operation.f, operation.input.as_pair()) {
+        match (
+            self.values.get(number as usize),
+            &operation.f,
+            operation.input.as_pair(),
+        ) {
             (Some(value), ..) => value.clone(),
             (None, Function::Read | Function::Get, _) => operation.output.clone(),
             (None, Function::Cas, Some((old, _))) => old.clone(),
@@ -246,7 +375,8 @@ struct StringTable<'o> {
     piece_lengths: Vec<usize>,
 }
 
-/// If the search for unwritten parts needs more than `COMPARISONS_MAX` comparisons, the checker skips it.
+/// If the search for unwritten parts needs more than `COMPARISONS_MAX` comparisons, the checker
+/// skips it.
 const COMPARISONS_MAX: usize = 1 << 22;
 
 impl<'o> StringTable<'o> {
@@ -273,27 +403,44 @@ impl<'o> StringTable<'o> {
 
     fn find_appended_suffix(&self, text: &str, length: usize) -> Option<u32> {
         let piece = text.get(text.len().checked_sub(length)?..)?;
-        self.numbers.get(&(ValueOrAppendedText::Piece, piece)).copied()
+        self.numbers
+            .get(&(ValueOrAppendedText::Piece, piece))
+            .copied()
     }
 
     fn list_appended_suffixes(&self, is_read: &[bool]) -> Vec<Vec<u32>> {
         let pieces = |(&(_, text), &is_read): (&(ValueOrAppendedText, &str), &bool)| {
-            let piece_lengths = if is_read { &self.piece_lengths[..] } else { &[] };
-            piece_lengths.iter().filter_map(|&length| self.find_appended_suffix(text, length)).collect()
+            let piece_lengths = if is_read {
+                &self.piece_lengths[..]
+            } else {
+                &[]
+            };
+            piece_lengths
+                .iter()
+                .filter_map(|&length| self.find_appended_suffix(text, length))
+                .collect()
         };
         self.all.iter().zip(is_read).map(pieces).collect()
     }
 
-    /// If strings have the same prefix, the function computes the write times of this prefix only once.
+    /// If strings have the same prefix, the function computes the write times of this prefix only
+    /// once.
     fn find_earliest_write_times(&self, is_read: &[bool]) -> Vec<u32> {
         let mut complete = vec![0; self.all.len()];
-        let mut read: Vec<u32> = (0..self.all.len() as u32).filter(|&n| is_read[n as usize]).collect();
+        let mut read: Vec<u32> = (0..self.all.len() as u32)
+            .filter(|&n| is_read[n as usize])
+            .collect();
         read.sort_unstable_by_key(|&number| self.all[number as usize].1);
         // `times[i]` is the earliest time at which clients can have written the prefix `last[..i]`.
-        let (mut last, mut times, mut comparisons) = ("", vec![self.find_time_of_first_write("")], 0);
+        let (mut last, mut times, mut comparisons) =
+            ("", vec![self.find_time_of_first_write("")], 0);
         for number in read {
             let text = self.all[number as usize].1;
-            let shared = last.bytes().zip(text.bytes()).take_while(|(a, b)| a == b).count();
+            let shared = last
+                .bytes()
+                .zip(text.bytes())
+                .take_while(|(a, b)| a == b)
+                .count();
             times.truncate(shared + 1);
             comparisons += (text.len() - shared) * (self.piece_lengths.len() + 1);
             if comparisons > COMPARISONS_MAX {
@@ -301,7 +448,8 @@ impl<'o> StringTable<'o> {
             }
             for end in shared + 1..=text.len() {
                 let start = text.get(..end);
-                times.push(start.map_or(NONE, |start| self.find_earliest_write_time(start, &times)));
+                times
+                    .push(start.map_or(NONE, |start| self.find_earliest_write_time(start, &times)));
             }
             complete[number as usize] = times[text.len()];
             last = text;
@@ -320,7 +468,12 @@ impl<'o> StringTable<'o> {
             let piece = self.find_appended_suffix(text, length)?;
             Some(times[text.len() - length].max(self.called[piece as usize]))
         };
-        let earliest = self.piece_lengths.iter().filter_map(appended).min().unwrap_or(NONE);
+        let earliest = self
+            .piece_lengths
+            .iter()
+            .filter_map(appended)
+            .min()
+            .unwrap_or(NONE);
         earliest.min(self.find_time_of_first_write(text))
     }
 }

@@ -1,11 +1,15 @@
 //! Checks objects with two states, such as a mutex. Each operation changes the state.
 //!
-//! The algorithm builds a legal order. Each step appends the remaining operation with the earliest return.
-//! 1. If the next operation is illegal in the current state, another operation must change the state first.
-//! 2. Of the operations that make the next operation legal, the algorithm chooses the one that returns first.
+//! The algorithm builds a legal order. Each step appends the remaining operation with the earliest
+//! return.
+//! 1. If the next operation is illegal in the current state, another operation must change the
+//!    state first.
+//! 2. Of the operations that make the next operation legal, the algorithm chooses the one that
+//!    returns first.
 //! 3. If the next operation cannot become legal before it returns, the history is not linearizable.
 //!
-//! Two `acquire` operations are interchangeable, so the one that returns first can take effect first.
+//! Two `acquire` operations are interchangeable, so the one that returns first can take effect
+//! first.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -22,11 +26,16 @@ pub(super) fn check_mutex(partition: &HistoryPartition) -> FastCheckResult {
     if entries.is_empty() || !entries.iter().all(alternates) {
         return FastCheckResult::NotApplicable;
     }
-    // `heaps[s]` contains the return times of the operations that have started and require the state `s`.
+    // `heaps[s]` contains the return times of the operations that have started and require the
+    // state `s`.
     let mut heaps: [BinaryHeap<Reverse<u32>>; 2] = Default::default();
     let (mut calls, mut state) = (entries.iter().peekable(), 0);
     let mut is_done = vec![false; partition.end as usize];
-    for (possible_before, entry) in SortedEvents::new(entries, partition.end).done.iter().enumerate() {
+    for (possible_before, entry) in SortedEvents::new(entries, partition.end)
+        .done
+        .iter()
+        .enumerate()
+    {
         if is_done[entry.ret as usize] {
             continue;
         }
@@ -45,7 +54,11 @@ pub(super) fn check_mutex(partition: &HistoryPartition) -> FastCheckResult {
             state = entry.guard;
         }
         let first = heaps[state as usize].pop();
-        assert_eq!(first, Some(Reverse(entry.ret)), "the visited operation returns before all others");
+        assert_eq!(
+            first,
+            Some(Reverse(entry.ret)),
+            "the visited operation returns before all others"
+        );
         state = entry.leaves;
     }
     FastCheckResult::Possible

@@ -1,4 +1,5 @@
-//! Checks linearizability in near-linear time in special cases. In general, the problem is NP-complete.
+//! Checks linearizability in near-linear time in special cases. In general, the problem is
+//! NP-complete.
 //!
 //! * `zones` supports registers if each value is written at most once.
 //! * `alternation` supports mutexes.
@@ -26,7 +27,8 @@ use super::partition_check::{ImpossibleOperation, Verbosity};
 pub(super) enum FastCheckResult {
     Possible,
     Impossible(ImpossibleOperation),
-    /// The longest linearizable prefix contains at least `possible` responses, and fewer than `impossible`.
+    /// The longest linearizable prefix contains at least `possible` responses, and fewer than
+    /// `impossible`.
     Between {
         possible: usize,
         impossible: usize,
@@ -42,15 +44,29 @@ pub(super) fn check_with_fast_algorithm(
 ) -> (FastCheckResult, &'static str) {
     let partition = &case.partitions[place];
     let check_container = |add, check: PrefixCheck| {
-        QueueOrStackHistory::new(case, partition, add).map_or(FastCheckResult::NotApplicable, |history| {
-            prefixes::find_violation(partition, question, &mut |horizon| history.check_prefix(horizon, check))
-        })
+        QueueOrStackHistory::new(case, partition, add).map_or(
+            FastCheckResult::NotApplicable,
+            |history| {
+                prefixes::find_violation(partition, question, &mut |horizon| {
+                    history.check_prefix(horizon, check)
+                })
+            },
+        )
     };
     match (partition.computes, case.model.data_type()) {
         (_, DataType::GrowingSet) => (growing_set::check(case, partition, question), "set order"),
-        (true, DataType::Queue) => (check_container("enqueue", queue::check_history_prefix), "queue order"),
-        (true, DataType::Stack) => (check_container("push", stack::check_history_prefix), "stack nesting"),
-        (true, DataType::String) => (strings::check(case, partition, question), "replay of strings"),
+        (true, DataType::Queue) => (
+            check_container("enqueue", queue::check_history_prefix),
+            "queue order",
+        ),
+        (true, DataType::Stack) => (
+            check_container("push", stack::check_history_prefix),
+            "stack nesting",
+        ),
+        (true, DataType::String) => (
+            strings::check(case, partition, question),
+            "replay of strings",
+        ),
         (true, DataType::Other | DataType::Register) => (FastCheckResult::NotApplicable, ""),
         (false, _) => match alternation::check_mutex(partition) {
             FastCheckResult::NotApplicable => zones::check(partition, question),

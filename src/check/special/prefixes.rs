@@ -1,6 +1,7 @@
 //! Checks prefixes of a history to find the first impossible operation.
 //!
-//! The *horizon* is the time at which a history prefix ends. Operations that return after the horizon count as pending.
+//! The *horizon* is the time at which a history prefix ends. Operations that return after the
+//! horizon count as pending.
 
 use super::FastCheckResult;
 use crate::base::HashTable;
@@ -16,12 +17,14 @@ pub(super) type PrefixCheck = fn(&QueueOrStackPrefix) -> PrefixVerdict;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum PrefixVerdict {
     Possible,
-    /// The prefix is not linearizable. The time estimates when the first impossible result was returned.
+    /// The prefix is not linearizable. The time estimates when the first impossible result was
+    /// returned.
     Impossible(Option<u32>),
     Unknown,
 }
 
-/// Calls `check_prefix` only three times if the first call estimates the time of the violation correctly.
+/// Calls `check_prefix` only three times if the first call estimates the time of the violation
+/// correctly.
 pub(super) fn find_violation(
     partition: &HistoryPartition,
     question: Verbosity,
@@ -31,24 +34,42 @@ pub(super) fn find_violation(
         PrefixVerdict::Possible => return FastCheckResult::Possible,
         PrefixVerdict::Unknown => return FastCheckResult::NotApplicable,
         PrefixVerdict::Impossible(_) if question == Verbosity::Verdict => {
-            return FastCheckResult::Between { possible: 0, impossible: partition.entries.len() };
+            return FastCheckResult::Between {
+                possible: 0,
+                impossible: partition.entries.len(),
+            };
         }
         PrefixVerdict::Impossible(guess) => guess,
     };
     let returned = &SortedEvents::new(&partition.entries, partition.end).done;
-    let mut search = HistoryPrefixSearch { returned, check_prefix, possible: 0, guess, guesses_left: 8 };
+    let mut search = HistoryPrefixSearch {
+        returned,
+        check_prefix,
+        possible: 0,
+        guess,
+        guesses_left: 8,
+    };
     // Without a guess, the search starts with bisection.
     let step = if guess.is_some() { 1 } else { returned.len() };
     let is_impossible = |verdict| matches!(verdict, PrefixVerdict::Impossible(_));
-    let (not_impossible, impossible) = search.find_verdict_change(0, returned.len(), step, is_impossible);
+    let (not_impossible, impossible) =
+        search.find_verdict_change(0, returned.len(), step, is_impossible);
     // Between the possible and the impossible prefixes, some prefixes may have an unknown verdict.
     let low = search.possible;
     let is_not_possible = |verdict| verdict != PrefixVerdict::Possible;
-    let (possible, _) = search.find_verdict_change(low, not_impossible.max(low + 1), 1, is_not_possible);
+    let (possible, _) =
+        search.find_verdict_change(low, not_impossible.max(low + 1), 1, is_not_possible);
     if possible + 1 < impossible {
-        return FastCheckResult::Between { possible, impossible };
+        return FastCheckResult::Between {
+            possible,
+            impossible,
+        };
     }
-    FastCheckResult::Impossible(ImpossibleOperation::new(&returned[possible], possible, Vec::new()))
+    FastCheckResult::Impossible(ImpossibleOperation::new(
+        &returned[possible],
+        possible,
+        Vec::new(),
+    ))
 }
 
 struct HistoryPrefixSearch<'a> {
@@ -73,11 +94,17 @@ impl HistoryPrefixSearch<'_> {
     ) -> (usize, usize) {
         let mut was_too_long = true;
         while low + 1 < high {
-            let guess = self.guess_prefix_length().filter(|guess| (low + 1..high).contains(guess));
+            let guess = self
+                .guess_prefix_length()
+                .filter(|guess| (low + 1..high).contains(guess));
             let length = guess.unwrap_or_else(|| {
                 let distance = step.min((high - low) / 2);
                 step = step.saturating_mul(2);
-                if was_too_long { high - distance } else { low + distance }
+                if was_too_long {
+                    high - distance
+                } else {
+                    low + distance
+                }
             });
             let verdict = (self.check_prefix)(self.returned[length - 1].ret);
             match verdict {
@@ -104,7 +131,8 @@ pub(super) struct OperationInterval {
     pub ret: u32,
 }
 
-/// Describes the operations on a queue or a stack that is initially empty. Each value is added at most once.
+/// Describes the operations on a queue or a stack that is initially empty. Each value is added at
+/// most once.
 pub(super) struct QueueOrStackHistory {
     /// The operations are in order of their calls.
     adds: Vec<OperationInterval>,
@@ -123,7 +151,8 @@ pub(super) struct ElementLifetime {
 pub(super) struct QueueOrStackPrefix {
     /// Contains the values that completed operations removed.
     pub removed: Vec<ElementLifetime>,
-    /// Each pair contains the addition of a remaining value, and the pending removal of this value, if any.
+    /// Each pair contains the addition of a remaining value, and the pending removal of this value,
+    /// if any.
     pub left: Vec<(OperationInterval, Option<OperationInterval>)>,
     /// Contains the call time of each pending removal.
     pub pending_removes: Vec<u32>,
@@ -132,15 +161,22 @@ pub(super) struct QueueOrStackPrefix {
 }
 
 impl QueueOrStackHistory {
-    /// `add` is the name of the operation that adds a value. Returns `None` if a value is added twice.
+    /// `add` is the name of the operation that adds a value. Returns `None` if a value is added
+    /// twice.
     pub(super) fn new(case: &CheckInput, partition: &HistoryPartition, add: &str) -> Option<Self> {
         let operation = |entry: &OperationEntry| &case.operations[entry.source as usize];
         let (mut adds, mut removes, mut numbers) = (Vec::new(), Vec::new(), HashTable::new());
         for entry in &partition.entries {
-            let interval = OperationInterval { call: entry.call, ret: entry.ret };
+            let interval = OperationInterval {
+                call: entry.call,
+                ret: entry.ret,
+            };
             if operation(entry).f.name() != add {
                 removes.push((interval, entry));
-            } else if numbers.insert(&operation(entry).input, adds.len() as u32).is_some() {
+            } else if numbers
+                .insert(&operation(entry).input, adds.len() as u32)
+                .is_some()
+            {
                 return None;
             } else {
                 adds.push(interval);
@@ -149,10 +185,17 @@ impl QueueOrStackHistory {
         let removed = |(interval, entry): (OperationInterval, &OperationEntry)| {
             let output = &operation(entry).output;
             let is_known = entry.ret != NEVER && !output.is_nil();
-            (interval, is_known.then(|| numbers.get(&output).copied().unwrap_or(NONE)))
+            (
+                interval,
+                is_known.then(|| numbers.get(&output).copied().unwrap_or(NONE)),
+            )
         };
         let removes = removes.into_iter().map(removed).collect();
-        Some(QueueOrStackHistory { adds, removes, end: partition.end })
+        Some(QueueOrStackHistory {
+            adds,
+            removes,
+            end: partition.end,
+        })
     }
 
     /// Calls `check` only if each returned value can have been in the queue or stack.
@@ -160,19 +203,34 @@ impl QueueOrStackHistory {
         let (mut pending_removes, mut found_empty, mut violation) = (Vec::new(), Vec::new(), NEVER);
         let adds = &self.adds[..self.adds.partition_point(|add| add.call < horizon)];
         let mut removes: Vec<Option<OperationInterval>> = vec![None; adds.len()];
-        for &(remove, removed) in self.removes.iter().take_while(|(remove, _)| remove.call < horizon) {
+        for &(remove, removed) in self
+            .removes
+            .iter()
+            .take_while(|(remove, _)| remove.call < horizon)
+        {
             if remove.ret > horizon {
                 pending_removes.push(remove.call);
                 if let Some(later) = removed.and_then(|number| removes.get_mut(number as usize)) {
-                    later.get_or_insert(OperationInterval { ret: NEVER, ..remove });
+                    later.get_or_insert(OperationInterval {
+                        ret: NEVER,
+                        ..remove
+                    });
                 }
                 continue;
             }
             match removed {
                 None => found_empty.push(remove),
-                Some(number) if self.adds.get(number as usize).is_some_and(|add| add.call < remove.ret) => {
-                    let other = removes[number as usize].replace(remove).filter(|other| other.ret != NEVER);
-                    violation = other.map_or(violation, |other| violation.min(remove.ret.max(other.ret)));
+                Some(number)
+                    if self
+                        .adds
+                        .get(number as usize)
+                        .is_some_and(|add| add.call < remove.ret) =>
+                {
+                    let other = removes[number as usize]
+                        .replace(remove)
+                        .filter(|other| other.ret != NEVER);
+                    violation =
+                        other.map_or(violation, |other| violation.min(remove.ret.max(other.ret)));
                 }
                 Some(_) => violation = violation.min(remove.ret),
             }
@@ -182,27 +240,50 @@ impl QueueOrStackHistory {
         }
         let (mut removed, mut left) = (Vec::with_capacity(adds.len()), Vec::new());
         for (add, remove) in adds.iter().zip(removes) {
-            let add = OperationInterval { ret: if add.ret <= horizon { add.ret } else { NEVER }, ..*add };
+            let add = OperationInterval {
+                ret: if add.ret <= horizon { add.ret } else { NEVER },
+                ..*add
+            };
             match remove {
-                Some(remove) if remove.ret != NEVER => removed.push(ElementLifetime { add, remove }),
+                Some(remove) if remove.ret != NEVER => {
+                    removed.push(ElementLifetime { add, remove })
+                }
                 later if add.ret != NEVER => left.push((add, later)),
                 _ => {}
             }
         }
         let end = self.end.min(horizon + 1);
-        check(&QueueOrStackPrefix { removed, left, pending_removes, found_empty, end })
+        check(&QueueOrStackPrefix {
+            removed,
+            left,
+            pending_removes,
+            found_empty,
+            end,
+        })
     }
 }
 
 impl QueueOrStackPrefix {
-    /// Returns the time at which all completed removals that started before `deadline` have returned.
+    /// Returns the time at which all completed removals that started before `deadline` have
+    /// returned.
     pub(super) fn guess_time_of_violation(&self, deadline: u32) -> u32 {
-        let completed = self.removed.iter().map(|element| &element.remove).chain(&self.found_empty);
-        completed.filter(|remove| remove.call < deadline).map(|remove| remove.ret).fold(deadline, u32::max)
+        let completed = self
+            .removed
+            .iter()
+            .map(|element| &element.remove)
+            .chain(&self.found_empty);
+        completed
+            .filter(|remove| remove.call < deadline)
+            .map(|remove| remove.ret)
+            .fold(deadline, u32::max)
     }
 
-    /// Each interval in `present` contains the times at which a value is certainly in the queue or stack.
-    pub(super) fn find_wrong_nil_result(&self, present: impl Iterator<Item = (u32, u32)>) -> Option<u32> {
+    /// Each interval in `present` contains the times at which a value is certainly in the queue or
+    /// stack.
+    pub(super) fn find_wrong_nil_result(
+        &self,
+        present: impl Iterator<Item = (u32, u32)>,
+    ) -> Option<u32> {
         if self.found_empty.is_empty() {
             return None;
         }
@@ -214,7 +295,8 @@ impl QueueOrStackPrefix {
                 *change -= 1;
             }
         }
-        // For each time, `before` counts the earlier times at which the queue or stack can be empty.
+        // For each time, `before` counts the earlier times at which the queue or stack can be
+        // empty.
         let (mut count, mut instants) = (0, 0_u32);
         let mut before = Vec::with_capacity(changes.len());
         for change in changes {
@@ -222,7 +304,12 @@ impl QueueOrStackPrefix {
             count += change;
             instants += u32::from(count == 0);
         }
-        let is_wrong = |pop: &&OperationInterval| before[pop.ret as usize] == before[pop.call as usize];
-        self.found_empty.iter().filter(is_wrong).map(|pop| pop.ret).min()
+        let is_wrong =
+            |pop: &&OperationInterval| before[pop.ret as usize] == before[pop.call as usize];
+        self.found_empty
+            .iter()
+            .filter(is_wrong)
+            .map(|pop| pop.ret)
+            .min()
     }
 }

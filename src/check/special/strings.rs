@@ -5,7 +5,8 @@
 //! 2. Then, the search tries writes and appends that produce a prefix of a returned string.
 //! 3. Last, the search tries all other writes and appends.
 //!
-//! The returned strings usually allow only one choice, so the search needs no cache of visited states.
+//! The returned strings usually allow only one choice, so the search needs no cache of visited
+//! states.
 
 use super::FastCheckResult;
 use super::prefixes::{self, PrefixVerdict};
@@ -19,9 +20,17 @@ use crate::history::{Function, HistoryOperation};
 /// Approximate limit on the number of search steps per operation.
 const STEPS: usize = 8;
 
-pub(super) fn check(case: &CheckInput, partition: &HistoryPartition, question: Verbosity) -> FastCheckResult {
-    let Some(mut search) = StringChecker::new(case, partition) else { return FastCheckResult::NotApplicable };
-    prefixes::find_violation(partition, question, &mut |horizon| search.check_history_prefix(horizon))
+pub(super) fn check(
+    case: &CheckInput,
+    partition: &HistoryPartition,
+    question: Verbosity,
+) -> FastCheckResult {
+    let Some(mut search) = StringChecker::new(case, partition) else {
+        return FastCheckResult::NotApplicable;
+    };
+    prefixes::find_violation(partition, question, &mut |horizon| {
+        search.check_history_prefix(horizon)
+    })
 }
 
 #[derive(PartialEq)]
@@ -35,10 +44,17 @@ enum StringOperation<'a> {
 impl<'a> StringOperation<'a> {
     fn new(operation: &'a HistoryOperation, strings: &StringPrefixIndex) -> Option<Self> {
         let is_read = operation.f.is_read();
-        let text = value_as_str(if is_read { &operation.output } else { &operation.input })?.as_bytes();
+        let text = value_as_str(if is_read {
+            &operation.output
+        } else {
+            &operation.input
+        })?
+        .as_bytes();
         match operation.f {
             Function::Get | Function::Read => strings.find_prefix(text).map(StringOperation::Read),
-            Function::Put | Function::Write => Some(StringOperation::Write(strings.find_prefix(text))),
+            Function::Put | Function::Write => {
+                Some(StringOperation::Write(strings.find_prefix(text)))
+            }
             Function::Append => Some(StringOperation::Append(text)),
             _ => None,
         }
@@ -60,26 +76,52 @@ impl<'a> StringChecker<'a> {
             return None;
         }
         let operation = |entry: &OperationEntry| &case.operations[entry.source as usize];
-        let reads = partition.entries.iter().map(operation).filter(|operation| operation.f.is_read());
-        let strings = reads.map(|read| if read.output.is_nil() { "".into() } else { read.output.clone() });
+        let reads = partition
+            .entries
+            .iter()
+            .map(operation)
+            .filter(|operation| operation.f.is_read());
+        let strings = reads.map(|read| {
+            if read.output.is_nil() {
+                "".into()
+            } else {
+                read.output.clone()
+            }
+        });
         let strings = StringPrefixIndex::new(strings.collect());
         let chronology = SortedEvents::new(&partition.entries, partition.end);
-        let effects = chronology.done.iter().map(|entry| StringOperation::new(operation(entry), &strings));
+        let effects = chronology
+            .done
+            .iter()
+            .map(|entry| StringOperation::new(operation(entry), &strings));
         let effects = effects.collect::<Option<_>>()?;
-        Some(StringChecker { chronology, effects, strings, possible: 0 })
+        Some(StringChecker {
+            chronology,
+            effects,
+            strings,
+            possible: 0,
+        })
     }
 
     /// In the resulting list, each pending operation gets a return after all other events.
     fn truncate_history(&self, length: usize) -> EventList {
         let (order, count) = (&self.chronology.order, self.effects.len());
-        let last = order.iter().position(|&event| event as usize + 1 == 2 * length);
+        let last = order
+            .iter()
+            .position(|&event| event as usize + 1 == 2 * length);
         let prefix = order.iter().copied().take(last.map_or(0, |last| last + 1));
-        let pending = prefix.clone().filter(|&event| event as usize / 2 >= length).map(|call| call + 1);
+        let pending = prefix
+            .clone()
+            .filter(|&event| event as usize / 2 >= length)
+            .map(|call| call + 1);
         EventList::new(prefix.chain(pending), count)
     }
 
     fn check_history_prefix(&mut self, horizon: u32) -> PrefixVerdict {
-        let length = self.chronology.done.partition_point(|entry| entry.ret <= horizon);
+        let length = self
+            .chronology
+            .done
+            .partition_point(|entry| entry.ret <= horizon);
         if length <= self.possible {
             return PrefixVerdict::Possible;
         }
@@ -96,22 +138,31 @@ impl<'a> StringChecker<'a> {
         let (mut open, mut path) = (self.truncate_history(length), SearchPath::new(length));
         let (mut state, mut enabled) = (self.strings.find_prefix(b""), Vec::with_capacity(16));
         for _ in 0..STEPS * (length + 8) {
-            let first = open.find_enabled_operations(&mut enabled).map_or(length, |first| first as usize);
+            let first = open
+                .find_enabled_operations(&mut enabled)
+                .map_or(length, |first| first as usize);
             self.possible = self.possible.max(first.min(length));
             if first >= length {
                 return Some(true);
             }
             let expected = state.map(StringOperation::Read);
-            let returns_state = |&&read: &&u32| Some(&self.effects[read as usize]) == expected.as_ref();
+            let returns_state =
+                |&&read: &&u32| Some(&self.effects[read as usize]) == expected.as_ref();
             let operation = if let Some(&read) = enabled.iter().find(returns_state) {
                 read
             } else {
                 path.start_search_branch(state);
                 let untried = path.moves.len();
-                path.moves.extend(enabled.iter().filter_map(|&write| self.compute_write_rank(write, state)));
+                path.moves.extend(
+                    enabled
+                        .iter()
+                        .filter_map(|&write| self.compute_write_rank(write, state)),
+                );
                 path.moves[untried..].sort_unstable_by(|a, b| b.cmp(a));
                 let next = path.backtrack(|undone| open.reinsert_operation(undone));
-                let Some((before, (_, write))) = next else { return Some(false) };
+                let Some((before, (_, write))) = next else {
+                    return Some(false);
+                };
                 state = self.compute_next_string(write, before);
                 write
             };
@@ -121,13 +172,27 @@ impl<'a> StringChecker<'a> {
         None
     }
 
-    /// The search tries the operations in ascending order of their ranks. Returns `None` for a read.
-    fn compute_write_rank(&self, operation: u32, state: Option<StringPrefix>) -> Option<(bool, u32)> {
+    /// The search tries the operations in ascending order of their ranks. Returns `None` for a
+    /// read.
+    fn compute_write_rank(
+        &self,
+        operation: u32,
+        state: Option<StringPrefix>,
+    ) -> Option<(bool, u32)> {
         let is_read = matches!(self.effects[operation as usize], StringOperation::Read(_));
-        (!is_read).then(|| (self.compute_next_string(operation, state).is_none(), operation))
+        (!is_read).then(|| {
+            (
+                self.compute_next_string(operation, state).is_none(),
+                operation,
+            )
+        })
     }
 
-    fn compute_next_string(&self, operation: u32, state: Option<StringPrefix>) -> Option<StringPrefix> {
+    fn compute_next_string(
+        &self,
+        operation: u32,
+        state: Option<StringPrefix>,
+    ) -> Option<StringPrefix> {
         match self.effects[operation as usize] {
             StringOperation::Read(_) => state,
             StringOperation::Write(written) => written,

@@ -17,19 +17,34 @@ pub(crate) enum DeliberateMistake {
     IgnoresResults,
 }
 
-/// Returns the new state and the output, or `None` if the operation fails. `first` is the initial value.
+/// Returns the new state and the output, or `None` if the operation fails. `first` is the initial
+/// value.
 fn apply_operation(
     name: ModelName,
     first: &Value,
     state: &Value,
     (process, f, input): (u64, &str, &Value),
 ) -> Option<(Value, Value)> {
-    let list = || if let Value::List(list) = state { list.to_vec() } else { Vec::new() };
-    let text = |v: &Value| if let Value::Text(text) = v { text.to_string() } else { String::new() };
+    let list = || {
+        if let Value::List(list) = state {
+            list.to_vec()
+        } else {
+            Vec::new()
+        }
+    };
+    let text = |v: &Value| {
+        if let Value::Text(text) = v {
+            text.to_string()
+        } else {
+            String::new()
+        }
+    };
     Some(match (name, f) {
         (ModelName::Counter, "read") => (state.clone(), state.clone()),
         (ModelName::Counter, _) => {
-            let (Value::Int(a), Value::Int(b)) = (state, input) else { unreachable!() };
+            let (Value::Int(a), Value::Int(b)) = (state, input) else {
+                unreachable!()
+            };
             (Value::Int(a + b), Value::Nil)
         }
         (ModelName::Set, "read") => (state.clone(), state.clone()),
@@ -40,7 +55,10 @@ fn apply_operation(
             all.dedup();
             (all.into(), Value::Nil)
         }
-        (ModelName::FifoQueue | ModelName::Stack | ModelName::UnorderedQueue, "enqueue" | "push") => {
+        (
+            ModelName::FifoQueue | ModelName::Stack | ModelName::UnorderedQueue,
+            "enqueue" | "push",
+        ) => {
             let mut all = list();
             all.push(input.clone());
             (all.into(), Value::Nil)
@@ -49,13 +67,21 @@ fn apply_operation(
             let mut all = list();
             let last = f == "pop" && !all.is_empty();
             let at = if last { all.len() - 1 } else { 0 };
-            let taken = if all.is_empty() { Value::Nil } else { all.remove(at) };
+            let taken = if all.is_empty() {
+                Value::Nil
+            } else {
+                all.remove(at)
+            };
             (all.into(), taken)
         }
         (ModelName::UnorderedQueue, "drain") => (Vec::new().into(), state.clone()),
         (ModelName::UnorderedQueue, _) => {
             let mut all = list();
-            let taken = if all.is_empty() { Value::Nil } else { all.remove(all.len() / 2) };
+            let taken = if all.is_empty() {
+                Value::Nil
+            } else {
+                all.remove(all.len() / 2)
+            };
             (all.into(), taken)
         }
         (ModelName::OwnedMutex, _) => {
@@ -67,9 +93,11 @@ fn apply_operation(
             }
         }
         (ModelName::Mutex | ModelName::FencedLock, _) => {
-            let Value::Int(token) = *state else { unreachable!() };
-            // If `t` is the last fencing token, the state is `2 * t` for a free lock, and `2 * t + 1` for a
-            // held lock.
+            let Value::Int(token) = *state else {
+                unreachable!()
+            };
+            // If `t` is the last fencing token, the state is `2 * t` for a free lock, and
+            // `2 * t + 1` for a held lock.
             match (f, token.rem_euclid(2)) {
                 ("acquire", 0) => (Value::Int(token + 3), Value::Int(token.div_euclid(2) + 1)),
                 ("release", 1) => (Value::Int(token - 1), Value::Nil),
@@ -92,15 +120,26 @@ fn apply_operation(
 }
 
 fn has_return_value(f: &str) -> bool {
-    matches!(f, "read" | "get" | "dequeue" | "drain" | "pop" | "propose" | "txn" | "acquire")
+    matches!(
+        f,
+        "read" | "get" | "dequeue" | "drain" | "pop" | "propose" | "txn" | "acquire"
+    )
 }
 
 /// The state is a list of `[register, value]` pairs.
 fn apply_transaction(first: &Value, state: &Value, parts: &Value) -> Option<(Value, Value)> {
-    let items = |v: &Value| if let Value::List(list) = v { list.to_vec() } else { Vec::new() };
+    let items = |v: &Value| {
+        if let Value::List(list) = v {
+            list.to_vec()
+        } else {
+            Vec::new()
+        }
+    };
     let (mut state, mut answers) = (items(state), Vec::new());
     for part in items(parts) {
-        let [f, register, value] = &items(&part)[..] else { return None };
+        let [f, register, value] = &items(&part)[..] else {
+            return None;
+        };
         let at = state.iter().position(|pair| items(pair)[0] == *register);
         if *f == Value::from("w") {
             at.map(|at| state.remove(at));
@@ -135,7 +174,9 @@ struct BruteForceChecker<'a> {
 
 impl BruteForceChecker<'_> {
     fn find_completion_event(&self, operation: &HistoryOperation) -> Option<usize> {
-        operation.returned.filter(|&at| operation.outcome == Completion::Ok && at < self.horizon)
+        operation
+            .returned
+            .filter(|&at| operation.outcome == Completion::Ok && at < self.horizon)
     }
 
     fn is_linearizable(&self) -> bool {
@@ -152,12 +193,15 @@ impl BruteForceChecker<'_> {
         if left.iter().all(|o| self.find_completion_event(o).is_none()) {
             return true;
         }
-        let first_return =
-            left.iter().filter_map(|o| self.find_completion_event(o)).min().unwrap_or(usize::MAX);
+        let first_return = left
+            .iter()
+            .filter_map(|o| self.find_completion_event(o))
+            .min()
+            .unwrap_or(usize::MAX);
         (0..left.len()).any(|i| {
             let operation = left[i];
-            let in_time =
-                operation.invoked < first_return || self.mistake == DeliberateMistake::IgnoresRealTime;
+            let in_time = operation.invoked < first_return
+                || self.mistake == DeliberateMistake::IgnoresRealTime;
             let may = self.find_completion_event(operation).is_some()
                 || self.mistake != DeliberateMistake::PendingNeverHappens;
             in_time
@@ -175,11 +219,15 @@ impl BruteForceChecker<'_> {
             Value::List(all) if is_queue && operation.f.name() != "enqueue" => {
                 self.remove_from_queue(operation, all)
             }
-            _ => self.compute_next_state(operation, state).into_iter().collect(),
+            _ => self
+                .compute_next_state(operation, state)
+                .into_iter()
+                .collect(),
         }
     }
 
-    /// `all` contains the queue elements, and the marker `true` if a pending `drain` may remove elements.
+    /// `all` contains the queue elements, and the marker `true` if a pending `drain` may remove
+    /// elements.
     fn remove_from_queue(&self, operation: &HistoryOperation, all: &[Value]) -> Vec<Value> {
         let leak = Value::Bool(true);
         let without = |at: usize| [&all[..at], &all[at + 1..]].concat();
@@ -190,31 +238,44 @@ impl BruteForceChecker<'_> {
             if is_drain {
                 return vec![[all, &[leak]].concat().into()];
             }
-            return (0..all.len()).filter(|&at| all[at] != leak).map(|at| without(at).into()).collect();
+            return (0..all.len())
+                .filter(|&at| all[at] != leak)
+                .map(|at| without(at).into())
+                .collect();
         }
         if operation.output.is_nil() {
             let is_empty = all.iter().all(|element| *element == leak) || is_leaking;
             let left = if is_leaking { vec![leak] } else { Vec::new() };
-            return if is_empty { vec![left.into()] } else { Vec::new() };
+            return if is_empty {
+                vec![left.into()]
+            } else {
+                Vec::new()
+            };
         }
         let answer = |o: &HistoryOperation| match &o.output {
             Value::List(list) => list.to_vec(),
             element => vec![element.clone()],
         };
-        let Some(mut left) = subtract_elements(all, &answer(operation)) else { return Vec::new() };
+        let Some(mut left) = subtract_elements(all, &answer(operation)) else {
+            return Vec::new();
+        };
         if is_drain {
             // An element is lost if neither a `drain` nor another operation returns the element.
             let takes = |o: &&HistoryOperation| {
                 o.outcome == Completion::Ok && matches!(o.f.name(), "dequeue" | "drain")
             };
             let returned: Vec<Value> = self.known.iter().filter(takes).flat_map(answer).collect();
-            let mut by_others =
-                subtract_elements(&returned, &answer(operation)).expect("`returned` includes the output");
+            let mut by_others = subtract_elements(&returned, &answer(operation))
+                .expect("`returned` includes the output");
             let mut is_lost = |element: &Value| {
                 let found = by_others.iter().position(|other| other == element);
                 found.map(|at| by_others.remove(at)).is_none() && *element != leak
             };
-            let lost: Vec<Value> = left.iter().filter(|&element| is_lost(element)).cloned().collect();
+            let lost: Vec<Value> = left
+                .iter()
+                .filter(|&element| is_lost(element))
+                .cloned()
+                .collect();
             if !lost.is_empty() && !is_leaking {
                 return Vec::new();
             }
@@ -224,10 +285,18 @@ impl BruteForceChecker<'_> {
     }
 
     fn compute_next_state(&self, operation: &HistoryOperation, state: &Value) -> Option<Value> {
-        let Specification { model, initial, nil_reads } = self.specification;
+        let Specification {
+            model,
+            initial,
+            nil_reads,
+        } = self.specification;
         let f = operation.f.name();
-        let (after, answer) =
-            apply_operation(*model, initial, state, (operation.process, f, &operation.input))?;
+        let (after, answer) = apply_operation(
+            *model,
+            initial,
+            state,
+            (operation.process, f, &operation.input),
+        )?;
         if self.find_completion_event(operation).is_none()
             || !has_return_value(f)
             || self.mistake == DeliberateMistake::IgnoresResults
@@ -238,18 +307,27 @@ impl BruteForceChecker<'_> {
         match (model, f, seen) {
             (ModelName::Mutex | ModelName::OwnedMutex, ..) => Some(after),
             (ModelName::FencedLock, _, Value::Int(token)) => {
-                let Value::Int(least) = answer else { unreachable!() };
+                let Value::Int(least) = answer else {
+                    unreachable!()
+                };
                 (*token >= least).then_some(Value::Int(2 * token + 1))
             }
             (ModelName::Counter | ModelName::Set, _, Value::Nil) => Some(after),
             (_, "read" | "get", Value::Nil) if *nil_reads == NilReads::Unknown => Some(after),
             (ModelName::MultiRegister, _, Value::List(seen)) => {
-                let Value::List(right) = answer else { unreachable!() };
+                let Value::List(right) = answer else {
+                    unreachable!()
+                };
                 let unknown = |part: &Value| {
-                    let Value::List(fields) = part else { return false };
+                    let Value::List(fields) = part else {
+                        return false;
+                    };
                     fields[2].is_nil() && *nil_reads == NilReads::Unknown
                 };
-                seen.iter().zip(&*right).all(|(a, b)| a == b || unknown(a)).then_some(after)
+                seen.iter()
+                    .zip(&*right)
+                    .all(|(a, b)| a == b || unknown(a))
+                    .then_some(after)
             }
             (ModelName::Kv, _, Value::Nil) => (answer == "".into()).then_some(after),
             _ => (answer == *seen).then_some(after),
@@ -260,7 +338,8 @@ impl BruteForceChecker<'_> {
 fn create_initial_state(specification: &Specification) -> Value {
     match (specification.model, &specification.initial) {
         (ModelName::Counter | ModelName::Mutex, Value::Nil) => Value::Int(0),
-        // The first `acquire` may return any fencing token, so the state starts with a very small number.
+        // The first `acquire` may return any fencing token, so the state starts with a very small
+        // number.
         (ModelName::FencedLock, Value::Nil) => Value::Int(-1_000),
         (ModelName::Kv, Value::Nil) => "".into(),
         (ModelName::MultiRegister, _) => Value::from(Vec::new()),
@@ -291,7 +370,14 @@ pub(crate) fn find_first_impossible_return(
     let mut returns: Vec<usize> = operations.iter().filter_map(|o| o.returned).collect();
     returns.sort_unstable();
     let impossible = |&at: &usize| {
-        !BruteForceChecker { specification, operations, known, horizon: at + 1, mistake }.is_linearizable()
+        !BruteForceChecker {
+            specification,
+            operations,
+            known,
+            horizon: at + 1,
+            mistake,
+        }
+        .is_linearizable()
     };
     returns.into_iter().find(impossible)
 }
@@ -318,39 +404,66 @@ impl HistoryGenerator {
         self.generate_history_with_crash_rates(g, &[20, 8, 3])
     }
 
-    /// Generates a history with many timeouts. One operation returns a wrong value, such as the input of a
-    /// failed write.
+    /// Generates a history with many timeouts. One operation returns a wrong value, such as the
+    /// input of a failed write.
     pub(crate) fn generate_history_with_wrong_output(self, g: &mut Gen) -> SmallHistory {
-        let mut small = HistoryGenerator { noise: 0, ..self }.generate_history_with_crash_rates(g, &[3, 2]);
+        let mut small =
+            HistoryGenerator { noise: 0, ..self }.generate_history_with_crash_rates(g, &[3, 2]);
         let events = &mut small.history.events;
         let mut below = |limit: usize| usize::arbitrary(g) % limit;
         if below(2) == 0 {
-            let writes = |event: &Event| event.kind != Kind::Invoke && !has_return_value(event.f.name());
-            let places: Vec<usize> = (0..events.len()).filter(|&at| writes(&events[at])).collect();
-            places.first().into_iter().for_each(|_| events[places[below(places.len())]].kind = Kind::Fail);
+            let writes =
+                |event: &Event| event.kind != Kind::Invoke && !has_return_value(event.f.name());
+            let places: Vec<usize> = (0..events.len())
+                .filter(|&at| writes(&events[at]))
+                .collect();
+            places
+                .first()
+                .into_iter()
+                .for_each(|_| events[places[below(places.len())]].kind = Kind::Fail);
         }
         let is_answer = |event: &Event| event.kind == Kind::Ok && has_return_value(event.f.name());
-        let answers: Vec<usize> = (0..events.len()).filter(|&at| is_answer(&events[at])).collect();
+        let answers: Vec<usize> = (0..events.len())
+            .filter(|&at| is_answer(&events[at]))
+            .collect();
         if answers.is_empty() {
             return small;
         }
         let at = answers[below(answers.len())];
-        let given = events.iter().filter(|event| !event.value.is_nil() && !has_return_value(event.f.name()));
+        let given = events
+            .iter()
+            .filter(|event| !event.value.is_nil() && !has_return_value(event.f.name()));
         let mut values: Vec<Value> = given.map(|event| event.value.clone()).collect();
-        values.push(if self.model == ModelName::Kv { "zz".into() } else { 77.into() });
+        values.push(if self.model == ModelName::Kv {
+            "zz".into()
+        } else {
+            77.into()
+        });
         let value = values.swap_remove(below(values.len()));
-        let value = value.as_pair().map_or(value.clone(), |(_, new)| new.clone());
+        let value = value
+            .as_pair()
+            .map_or(value.clone(), |(_, new)| new.clone());
         events[at].value = match (&events[at].value, events[at].f.name()) {
             (Value::List(parts), "txn") => {
                 let mut parts = parts.to_vec();
-                let reads = |part: &Value| matches!(part, Value::List(fields) if fields[0] == "r".into());
+                let reads =
+                    |part: &Value| matches!(part, Value::List(fields) if fields[0] == "r".into());
                 if let Some(part) = parts.iter_mut().find(|part| reads(part)) {
-                    let Value::List(fields) = &*part else { unreachable!() };
-                    *part = vec![fields[0].clone(), fields[1].clone(), (below(9) as i64).into()].into();
+                    let Value::List(fields) = &*part else {
+                        unreachable!()
+                    };
+                    *part = vec![
+                        fields[0].clone(),
+                        fields[1].clone(),
+                        (below(9) as i64).into(),
+                    ]
+                    .into();
                 }
                 parts.into()
             }
-            (Value::List(seen), _) if below(2) == 0 && !seen.is_empty() => seen[1..].to_vec().into(),
+            (Value::List(seen), _) if below(2) == 0 && !seen.is_empty() => {
+                seen[1..].to_vec().into()
+            }
             (Value::List(seen), _) => {
                 let mut seen = [&seen[..], &[value]].concat();
                 seen.sort_unstable();
@@ -369,8 +482,11 @@ impl HistoryGenerator {
 
     fn generate_history_with_crash_rates(self, g: &mut Gen, crashes: &[u64]) -> SmallHistory {
         let mut below = |limit: u64| u64::arbitrary(g) % limit;
-        let initial =
-            if below(2) == 0 || self.model != ModelName::CasRegister { Value::Nil } else { Value::Int(0) };
+        let initial = if below(2) == 0 || self.model != ModelName::CasRegister {
+            Value::Nil
+        } else {
+            Value::Int(0)
+        };
         let mut specification = Specification::new(self.model, initial);
         if below(4) == 0 {
             specification.nil_reads = [NilReads::Absent, NilReads::Unknown][below(2) as usize];
@@ -378,9 +494,17 @@ impl HistoryGenerator {
         let most = self.operations.max(3);
         let (size, domain, clients) = (2 + below(most - 1), 1 + below(4), 1 + below(5));
         let crash = crashes[below(crashes.len() as u64) as usize];
-        let mut simulation = SimulatedClients { generator: self, domain, written: 0, below: &mut below };
+        let mut simulation = SimulatedClients {
+            generator: self,
+            domain,
+            written: 0,
+            below: &mut below,
+        };
         let events = simulation.generate_operations(&specification, size, clients, crash);
-        SmallHistory { specification, history: History::new(events) }
+        SmallHistory {
+            specification,
+            history: History::new(events),
+        }
     }
 }
 
@@ -394,7 +518,11 @@ struct SimulatedClients<'a, F: FnMut(u64) -> u64> {
 impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
     fn generate_value(&mut self) -> Value {
         self.written += 1;
-        let number = if self.generator.unique { self.written } else { (self.below)(self.domain) as i64 };
+        let number = if self.generator.unique {
+            self.written
+        } else {
+            (self.below)(self.domain) as i64
+        };
         if self.generator.model == ModelName::Kv {
             ["a", "b", "ab", "c", "d", "e", "f", "g", "h", "i"][number as usize % 10].into()
         } else {
@@ -405,9 +533,14 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
     fn generate_operation_input(&mut self, f: &str) -> Value {
         match f {
             "read" | "get" | "dequeue" | "drain" | "pop" | "acquire" | "release" => Value::Nil,
-            // A `cas` usually expects a recently written value, so that many `cas` operations succeed.
+            // A `cas` usually expects a recently written value, so that many `cas` operations
+            // succeed.
             "cas" if self.generator.unique => {
-                let from = if (self.below)(4) > 0 { (self.written - 2).max(0) } else { 0 };
+                let from = if (self.below)(4) > 0 {
+                    (self.written - 2).max(0)
+                } else {
+                    0
+                };
                 let old = from + (self.below)((self.written - from) as u64 + 2) as i64;
                 Value::new_pair(old.into(), self.generate_value())
             }
@@ -417,7 +550,11 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
                 let part = |simulation: &mut Self| {
                     let f = ["r", "w"][(simulation.below)(2) as usize];
                     let register = ["x", "y"][(simulation.below)(2) as usize];
-                    let value = if f == "r" { Value::Nil } else { simulation.generate_value() };
+                    let value = if f == "r" {
+                        Value::Nil
+                    } else {
+                        simulation.generate_value()
+                    };
                     Value::from(vec![f.into(), register.into(), value])
                 };
                 (0..count).map(|_| part(self)).collect::<Vec<_>>().into()
@@ -437,7 +574,8 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
         let (model, first) = (specification.model, &specification.initial);
         let mut open: Vec<Option<(Event, bool)>> = vec![None; clients as usize];
         let mut process: Vec<u64> = (0..clients).collect();
-        let (mut state, mut events, mut invoked) = (create_initial_state(specification), Vec::new(), 0);
+        let (mut state, mut events, mut invoked) =
+            (create_initial_state(specification), Vec::new(), 0);
         if model == ModelName::FencedLock {
             state = Value::Int(0);
         }
@@ -447,10 +585,20 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
                 if invoked < size {
                     let functions = model.list_operation_names();
                     let f = functions[(self.below)(functions.len() as u64) as usize];
-                    let (process, kind, value) =
-                        (process[client], Kind::Invoke, self.generate_operation_input(f));
+                    let (process, kind, value) = (
+                        process[client],
+                        Kind::Invoke,
+                        self.generate_operation_input(f),
+                    );
                     let f = Function::parse(f);
-                    let event = Event { process, kind, f, key: None, value, time: None };
+                    let event = Event {
+                        process,
+                        kind,
+                        f,
+                        key: None,
+                        value,
+                        time: None,
+                    };
                     events.push(event.clone());
                     open[client] = Some((event, false));
                     invoked += 1;
@@ -460,10 +608,19 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
             if !*applied && (self.below)(crash) > 0 {
                 *applied = true;
                 event.kind = Kind::Ok;
-                match apply_operation(model, first, &state, (event.process, event.f.name(), &event.value)) {
+                match apply_operation(
+                    model,
+                    first,
+                    &state,
+                    (event.process, event.f.name(), &event.value),
+                ) {
                     Some((after, answer)) => {
                         state = after;
-                        event.value = if answer.is_nil() { event.value.clone() } else { answer };
+                        event.value = if answer.is_nil() {
+                            event.value.clone()
+                        } else {
+                            answer
+                        };
                         self.falsify_result_at_random(event);
                     }
                     None => event.kind = Kind::Fail,
@@ -499,7 +656,9 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
         }
         if (self.below)(noise) == 0 {
             event.value = match (event.f.name(), &event.value) {
-                ("read" | "get" | "dequeue" | "pop" | "drain", Value::List(list)) if !list.is_empty() => {
+                ("read" | "get" | "dequeue" | "pop" | "drain", Value::List(list))
+                    if !list.is_empty() =>
+                {
                     list[1..].to_vec().into()
                 }
                 ("read" | "drain", Value::List(_)) => Value::from(vec![1.into()]),
@@ -508,9 +667,11 @@ impl<F: FnMut(u64) -> u64> SimulatedClients<'_, F> {
                 ("read" | "get" | "dequeue" | "pop" | "propose", _) => {
                     Value::Int((self.below)(self.domain.max(self.written as u64) + 1) as i64)
                 }
-                ("txn", Value::List(parts)) => {
-                    parts.iter().map(|part| self.corrupt_transaction_read(part)).collect::<Vec<_>>().into()
-                }
+                ("txn", Value::List(parts)) => parts
+                    .iter()
+                    .map(|part| self.corrupt_transaction_read(part))
+                    .collect::<Vec<_>>()
+                    .into(),
                 ("acquire", Value::Int(token)) => Value::Int(token - 1 + (self.below)(3) as i64),
                 (_, other) => other.clone(),
             };

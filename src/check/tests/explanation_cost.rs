@@ -12,11 +12,15 @@ const FACTOR_MAX: u64 = 5;
 /// The test ignores histories that need more than `STEPS_MAX` steps.
 const STEPS_MAX: u64 = 50_000;
 
-/// Counts the search steps until the verdict and until the explanation of the violation. Returns `None` if
-/// the test ignores the history.
+/// Counts the search steps until the verdict and until the explanation of the violation. Returns
+/// `None` if the test ignores the history.
 fn measure_explanation_cost(case: &CheckInput, place: usize) -> Option<[u64; 2]> {
-    // If the checker finds a violation without a search, the test still runs a search to count its steps.
-    let is_refuted = case.find_impossible_results().find_invalid_operation(place).is_some();
+    // If the checker finds a violation without a search, the test still runs a search to count its
+    // steps.
+    let is_refuted = case
+        .find_impossible_results()
+        .find_invalid_operation(place)
+        .is_some();
     let mut check = PerObjectCheck::new(case, place);
     match special::check_with_fast_algorithm(case, place, Verbosity::Explanation).0 {
         FastCheckResult::NotApplicable if is_refuted => check.start_search(),
@@ -32,7 +36,8 @@ fn measure_explanation_cost(case: &CheckInput, place: usize) -> Option<[u64; 2]>
                 return (partition_result.verdict == Verdict::Invalid).then_some([verdict, all]);
             }
             Progress::Exhausted => {
-                // To read the current verdict, the test stops a copy of the check and continues the original.
+                // To read the current verdict, the test stops a copy of the check and continues the
+                // original.
                 let known = check.clone().stop_check_early(&mut budget.clone());
                 if known.verdict == Verdict::Invalid {
                     verdict = verdict.or(Some(steps));
@@ -52,18 +57,33 @@ fn measure_explanation_cost(case: &CheckInput, place: usize) -> Option<[u64; 2]>
     }
 }
 
-/// Returns the search steps for verdicts, the search steps for explanations, and the number of searches.
+/// Returns the search steps for verdicts, the search steps for explanations, and the number of
+/// searches.
 fn count_explanation_search_steps(model: ModelName, g: &mut Gen) -> ([u64; 2], u64) {
-    let generator = HistoryGenerator { model, operations: 60, unique: false, noise: 20 };
+    let generator = HistoryGenerator {
+        model,
+        operations: 60,
+        unique: false,
+        noise: 20,
+    };
     let (mut sums, mut count) = ([0, 0], 0);
     for _ in 0..150 {
-        let SmallHistory { specification, history } = generator.generate_history(g);
-        let case = specification.case(&history, history.operations().unwrap()).unwrap();
+        let SmallHistory {
+            specification,
+            history,
+        } = generator.generate_history(g);
+        let case = specification
+            .case(&history, history.operations().unwrap())
+            .unwrap();
         for [verdict, all] in
             (0..case.partitions.len()).filter_map(|place| measure_explanation_cost(&case, place))
         {
-            // The limit is at least `200 * FACTOR_MAX` steps, because some verdicts need almost no steps.
-            assert!(all <= FACTOR_MAX * verdict.max(200), "{model}: {all} for {verdict} steps: {history:?}");
+            // The limit is at least `200 * FACTOR_MAX` steps, because some verdicts need almost no
+            // steps.
+            assert!(
+                all <= FACTOR_MAX * verdict.max(200),
+                "{model}: {all} for {verdict} steps: {history:?}"
+            );
             sums = [sums[0] + verdict, sums[1] + all];
             count += 1;
         }
@@ -77,7 +97,10 @@ fn explanation_cost_is_limited() {
     let mut searched = 0;
     for model in ModelName::ALL {
         let ([verdict, all], count) = count_explanation_search_steps(model, &mut g);
-        assert!(all <= FACTOR_MAX * verdict, "{model}: {all} for {verdict} steps");
+        assert!(
+            all <= FACTOR_MAX * verdict,
+            "{model}: {all} for {verdict} steps"
+        );
         searched += u32::from(count > 20);
     }
     assert!(searched >= 8, "only {searched} models were searched");

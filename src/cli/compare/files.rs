@@ -9,8 +9,8 @@ use serde_json::json;
 use crate::base::decode_text;
 use crate::cli::{Result, results_folder};
 use crate::compare::{
-    BY_THROUGHPUT, Comparison, ComparisonReport, ContestantResults, LatencyEntry, MEASURES, create_html_page,
-    draw_comparison_charts,
+    BY_THROUGHPUT, Comparison, ComparisonReport, ContestantResults, LatencyEntry, MEASURES,
+    create_html_page, draw_comparison_charts,
 };
 use crate::monitor::ProtocolEvents;
 use crate::report::figures::{FIGURES, FigureUnit, RunFigures, name_counter_column};
@@ -27,13 +27,20 @@ pub(super) fn save_comparison(
     document: &ComparisonReport,
 ) -> Result<Option<String>, FileError> {
     let mut draft = FileBatch::new(folder)?;
-    draft.write(JSON_FILE, |file| writeln!(file, "{}", serde_json::to_string_pretty(document)?))?;
-    draft.write("compare.csv", |file| write_measure_table(comparison, document, file))?;
+    draft.write(JSON_FILE, |file| {
+        writeln!(file, "{}", serde_json::to_string_pretty(document)?)
+    })?;
+    draft.write("compare.csv", |file| {
+        write_measure_table(comparison, document, file)
+    })?;
     draft.write(RUN_FILE, |file| write_table_of_runs(comparison, file))?;
     if !document.load.is_empty() {
         draft.write(LOAD_FILE, |file| {
             let mut rows = csv::Writer::from_writer(file);
-            document.load.iter().try_for_each(|result| rows.serialize(result))?;
+            document
+                .load
+                .iter()
+                .try_for_each(|result| rows.serialize(result))?;
             rows.flush()
         })?;
     }
@@ -41,11 +48,20 @@ pub(super) fn save_comparison(
     for picture in &pictures {
         draft.write(picture.file, |file| file.write_all(picture.svg.as_bytes()))?;
     }
-    draft.write("compare.html", |file| file.write_all(create_html_page(comparison, &pictures).as_bytes()))?;
+    draft.write("compare.html", |file| {
+        file.write_all(create_html_page(comparison, &pictures).as_bytes())
+    })?;
     let summary = json!({ "complete": document.complete, "seeds": document.seeds });
     // The folder may contain files from an earlier comparison with `--sweep-load`.
-    let outdated = if document.load.is_empty() { &[LOAD_FILE, BY_THROUGHPUT][..] } else { &[] };
-    Ok(results_folder::publish_results(draft, folder, [RUN_FILE, JSON_FILE], &summary, outdated)?.1)
+    let outdated = if document.load.is_empty() {
+        &[LOAD_FILE, BY_THROUGHPUT][..]
+    } else {
+        &[]
+    };
+    Ok(
+        results_folder::publish_results(draft, folder, [RUN_FILE, JSON_FILE], &summary, outdated)?
+            .1,
+    )
 }
 
 fn write_measure_table(
@@ -54,20 +70,57 @@ fn write_measure_table(
     out: &mut impl Write,
 ) -> io::Result<()> {
     let mut rows = csv::Writer::from_writer(out);
-    rows.write_record(["contestant", "protocol", "measure", "of", "value", "low", "high"])?;
+    rows.write_record([
+        "contestant",
+        "protocol",
+        "measure",
+        "of",
+        "value",
+        "low",
+        "high",
+    ])?;
     for (entry, contestant) in document.contestants.iter().zip(&comparison.contestants) {
-        let mut row = |measure: &str, of: &str, value: Option<f64>, [low, high]: [Option<f64>; 2]| {
-            let [value, low, high] = [value, low, high].map(format_cell);
-            rows.write_record([&entry.name, &entry.protocol, measure, of, &value, &low, &high])
-        };
-        for LatencyEntry { of, mean, p50, p90, p99, p999, max, .. } in &entry.latency_ms {
+        let mut row =
+            |measure: &str, of: &str, value: Option<f64>, [low, high]: [Option<f64>; 2]| {
+                let [value, low, high] = [value, low, high].map(format_cell);
+                rows.write_record([
+                    &entry.name,
+                    &entry.protocol,
+                    measure,
+                    of,
+                    &value,
+                    &low,
+                    &high,
+                ])
+            };
+        for LatencyEntry {
+            of,
+            mean,
+            p50,
+            p90,
+            p99,
+            p999,
+            max,
+            ..
+        } in &entry.latency_ms
+        {
             let figures = ["mean", "p50", "p90", "p99", "p999", "max"];
             for (figure, value) in figures.iter().zip([mean, p50, p90, p99, p999, max]) {
-                row(&format!("merged_latency_{figure}_ms"), of, *value, [None, None])?;
+                row(
+                    &format!("merged_latency_{figure}_ms"),
+                    of,
+                    *value,
+                    [None, None],
+                )?;
             }
         }
         for measure in &entry.measures {
-            row(&measure.name, "runs", Some(measure.mean), [measure.low, measure.high])?;
+            row(
+                &measure.name,
+                "runs",
+                Some(measure.mean),
+                [measure.low, measure.high],
+            )?;
         }
         for (name, mean) in list_means_of_other_figures(contestant) {
             row(&name, "runs", Some(mean), [None, None])?;
@@ -80,32 +133,46 @@ fn is_measure(column: &str) -> bool {
     MEASURES.iter().any(|measure| measure.name == column)
 }
 
-/// Returns the counters of the protocol, and the figures that are not measures. The mean of a flag is the share of
-/// the runs that have it.
+/// Returns the counters of the protocol, and the figures that are not measures. The mean of a flag
+/// is the share of the runs that have it.
 fn list_means_of_other_figures(contestant: &ContestantResults) -> Vec<(String, f64)> {
     let mut means = Vec::new();
-    for figure in
-        FIGURES.iter().filter(|figure| matches!(figure.field.unit(), FigureUnit::Count | FigureUnit::Flag))
+    for figure in FIGURES
+        .iter()
+        .filter(|figure| matches!(figure.field.unit(), FigureUnit::Count | FigureUnit::Flag))
     {
         let name = figure.name_column();
-        let mean = contestant.figures.histogram(figure.group, figure.field).calculate_mean();
+        let mean = contestant
+            .figures
+            .histogram(figure.group, figure.field)
+            .calculate_mean();
         means.extend(mean.filter(|_| !is_measure(&name)).map(|mean| (name, mean)));
     }
     for (name, histogram) in contestant.figures.list_counters() {
-        means.extend(histogram.calculate_mean().map(|mean| (name_counter_column(name), mean)));
+        means.extend(
+            histogram
+                .calculate_mean()
+                .map(|mean| (name_counter_column(name), mean)),
+        );
     }
     means
 }
 
-/// The measures come first. The figures and the counters of the protocols have the cells of `sweep.csv`.
+/// The measures come first. The figures and the counters of the protocols have the cells of
+/// `sweep.csv`.
 fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Result<()> {
     let figures: Vec<String> = RunFigures::list_column_names().collect();
-    let is_own_column = |index: &usize| !figures.iter().any(|figure| figure == MEASURES[*index].name);
+    let is_own_column =
+        |index: &usize| !figures.iter().any(|figure| figure == MEASURES[*index].name);
     let measures: Vec<usize> = (0..MEASURES.len()).filter(is_own_column).collect();
     let counters = comparison.list_protocol_counters();
 
     let mut heading = vec!["seed".to_owned(), "contestant".to_owned()];
-    heading.extend(measures.iter().map(|index| MEASURES[*index].name.to_owned()));
+    heading.extend(
+        measures
+            .iter()
+            .map(|index| MEASURES[*index].name.to_owned()),
+    );
     heading.extend(ProtocolEvents::NAMES.map(|names| names[0].to_owned()));
     heading.extend(figures.iter().cloned());
     heading.extend(counters.iter().copied().map(name_counter_column));
@@ -116,12 +183,21 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
         for results in &comparison.contestants {
             let run = &results.figures_by_seed[place];
             let mut row = vec![seed.to_string(), results.name.clone()];
-            row.extend(measures.iter().map(|index| format_cell(results.values[place][*index])));
             row.extend(
-                (0..ProtocolEvents::NAMES.len()).map(|event| format_cell(results.count_events(place, event))),
+                measures
+                    .iter()
+                    .map(|index| format_cell(results.values[place][*index])),
+            );
+            row.extend(
+                (0..ProtocolEvents::NAMES.len())
+                    .map(|event| format_cell(results.count_events(place, event))),
             );
             row.extend(run.format_cells());
-            row.extend(counters.iter().map(|name| format_cell(run.find_protocol_counter(name))));
+            row.extend(
+                counters
+                    .iter()
+                    .map(|name| format_cell(run.find_protocol_counter(name))),
+            );
             rows.write_record(row)?;
         }
     }
@@ -137,7 +213,11 @@ pub(super) fn read_baseline(path: &Path) -> Result<ComparisonReport> {
     let bytes = fs::read(path).map_err(|error| wrong(error.to_string()))?;
     let text = decode_text(&bytes).map_err(wrong)?;
     let report = serde_json::from_str(&text);
-    Ok(report.map_err(|error| wrong(format!("{error}; expected a `{JSON_FILE}` of `atropos compare`")))?)
+    Ok(report.map_err(|error| {
+        wrong(format!(
+            "{error}; expected a `{JSON_FILE}` of `atropos compare`"
+        ))
+    })?)
 }
 
 #[cfg(test)]
@@ -146,11 +226,13 @@ mod tests {
 
     #[test]
     fn baseline_is_read_in_every_unicode_encoding() {
-        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("results/reference/compare/lan/compare.json");
+        let stored = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("results/reference/compare/lan/compare.json");
         let text = fs::read_to_string(stored).unwrap().replace('\n', "\r\n");
         let marked = format!("\u{feff}{text}\r\n \t");
         let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let path = std::env::temp_dir().join(format!("atropos-baseline-{}.json", std::process::id()));
+        let path =
+            std::env::temp_dir().join(format!("atropos-baseline-{}.json", std::process::id()));
         for bytes in [text.as_bytes(), marked.as_bytes(), &utf16] {
             fs::write(&path, bytes).unwrap();
             assert_eq!(read_baseline(&path).ok().unwrap().scenario, "compare/lan");

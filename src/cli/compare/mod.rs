@@ -15,9 +15,10 @@ use super::sweep::create_progress_bar;
 use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
 use crate::compare::statistics::MIN_SAMPLE;
 use crate::compare::{
-    BaselineDiff, Comparison, ComparisonReport, ContestantResults, LoadTestResult, MeasureId, Observation,
-    choose_next_request_rate, describe_contestant_differences, describe_losses_and_outages,
-    format_comparison_tables, format_latency_under_load, summarize_losses_and_outages,
+    BaselineDiff, Comparison, ComparisonReport, ContestantResults, LoadTestResult, MeasureId,
+    Observation, choose_next_request_rate, describe_contestant_differences,
+    describe_losses_and_outages, format_comparison_tables, format_latency_under_load,
+    summarize_losses_and_outages,
 };
 use crate::history::shorten_text;
 use crate::report::palette::{BAD, FAINT, HEADING, WARNING, style_text};
@@ -46,8 +47,8 @@ pub(super) struct CompareArguments {
     /// Range of seeds: A..B excludes B, A..=B includes it
     #[arg(long, value_name = "A..B", default_value = "0..100")]
     seeds: SeedRange,
-    /// Also measure latency under increasing load. RATES: operations per second, such as 1000,2000. Without
-    /// a value, the load increases until all contestants are saturated
+    /// Also measure latency under increasing load. RATES: operations per second, such as 1000,2000.
+    /// Without a value, the load increases until all contestants are saturated
     #[arg(long, value_name = "RATES", num_args = 0..=1)]
     #[arg(default_missing_value = "auto", value_parser = parse_request_rates)]
     sweep_load: Option<RequestRates>,
@@ -62,9 +63,17 @@ pub(super) struct CompareArguments {
 }
 
 fn parse_percentage(text: &str) -> Result<f64, String> {
-    let (number, unit) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 0.01));
-    let share = number.trim().parse::<f64>().ok().filter(|share| *share >= 0.0 && share.is_finite());
-    share.map(|share| share * unit).ok_or_else(|| "expected a share such as 5% or 0.05".to_owned())
+    let (number, unit) = text
+        .strip_suffix('%')
+        .map_or((text, 1.0), |number| (number, 0.01));
+    let share = number
+        .trim()
+        .parse::<f64>()
+        .ok()
+        .filter(|share| *share >= 0.0 && share.is_finite());
+    share
+        .map(|share| share * unit)
+        .ok_or_else(|| "expected a share such as 5% or 0.05".to_owned())
 }
 
 /// If the list is empty, the request rate increases until all contestants are saturated.
@@ -72,17 +81,36 @@ type RequestRates = Vec<f64>;
 
 fn parse_request_rates(text: &str) -> Result<RequestRates, String> {
     let allowed = Rate::MIN..=Rate::MAX;
-    let rate = |word: &str| word.trim().parse().ok().filter(|rate| allowed.contains(rate));
-    let rates: Option<Vec<f64>> = text.split(',').filter(|_| text != "auto").map(rate).collect();
+    let rate = |word: &str| {
+        word.trim()
+            .parse()
+            .ok()
+            .filter(|rate| allowed.contains(rate))
+    };
+    let rates: Option<Vec<f64>> = text
+        .split(',')
+        .filter(|_| text != "auto")
+        .map(rate)
+        .collect();
     rates.ok_or_else(|| "expected operations a second, such as 1000,2000,4000".to_owned())
 }
 
 pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandContext) -> Result<()> {
     let contestants = read_contestants(args, &args.options.set, session)?;
-    let mut baseline = args.baseline.as_deref().map(files::read_baseline).transpose()?;
-    for entry in baseline.iter_mut().flat_map(|baseline| &mut baseline.contestants) {
-        // Early versions of atropos hashed the settings differently, so old baselines have other fingerprints.
-        let mut known = contestants.iter().map(|contestant| contestant.scenario.list_fingerprints());
+    let mut baseline = args
+        .baseline
+        .as_deref()
+        .map(files::read_baseline)
+        .transpose()?;
+    for entry in baseline
+        .iter_mut()
+        .flat_map(|baseline| &mut baseline.contestants)
+    {
+        // Early versions of atropos hashed the settings differently, so old baselines have other
+        // fingerprints.
+        let mut known = contestants
+            .iter()
+            .map(|contestant| contestant.scenario.list_fingerprints());
         if let Some(same) = known.find(|known| known.contains(&entry.settings)) {
             entry.settings.clone_from(&same[0]);
         }
@@ -99,7 +127,8 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
     let saved = files::save_comparison(&folder, &runs.comparison, &document);
     let changes = baseline.map(|baseline| BaselineDiff::compare_reports(&baseline, &document));
     let results = saved.as_ref().ok().map(|note| (&*folder, note.as_deref()));
-    let written = write_comparison_report(args, &runs, &document, changes.as_ref(), results, session);
+    let written =
+        write_comparison_report(args, &runs, &document, changes.as_ref(), results, session);
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
@@ -110,13 +139,20 @@ fn read_contestants(
     set: &[String],
     session: &CommandContext,
 ) -> Result<Vec<Contestant>> {
-    let CompareArguments { scenario, protocols, .. } = args;
-    let entrants = protocols.as_deref().map_or(ContestantSelection::All, ContestantSelection::Protocols);
+    let CompareArguments {
+        scenario,
+        protocols,
+        ..
+    } = args;
+    let entrants = protocols
+        .as_deref()
+        .map_or(ContestantSelection::All, ContestantSelection::Protocols);
     let all = scenario_file::load_selected_contestants(session.protocols, scenario, set, entrants)?;
     if all.len() > 1 {
         return Ok(all);
     }
-    let help = "add `--protocols raft,multi-paxos`, or a `[[contestant]]` table for each contestant";
+    let help =
+        "add `--protocols raft,multi-paxos`, or a `[[contestant]]` table for each contestant";
     Err(format!("`{scenario}` has fewer than two contestants: {help}").into())
 }
 
@@ -143,14 +179,24 @@ fn simulate_contestants(
     let work = |index: u64| {
         let scenario = &contestants[(index % turns) as usize].scenario;
         let seed = seeds.seed(index / turns);
-        let run =
-            FinishedRun::run_seed(runner, scenario, &seed.into(), options.check_determinism, interrupt)?;
+        let run = FinishedRun::run_seed(
+            runner,
+            scenario,
+            &seed.into(),
+            options.check_determinism,
+            interrupt,
+        )?;
         let is_failure = matches!(run.code, ExitCode::Violation | ExitCode::Mismatch);
         let reason = is_failure.then(|| run.format_summary_line());
-        Ok((Observation::new(scenario, run.outcome, &run.operations, reason), run.code))
+        Ok((
+            Observation::new(scenario, run.outcome, &run.operations, reason),
+            run.code,
+        ))
     };
     let mut observations = Vec::with_capacity(contestants.len());
-    let threads = options.threads.map_or_else(count_available_threads, usize::from);
+    let threads = options
+        .threads
+        .map_or_else(count_available_threads, usize::from);
     let result = in_order(count, threads, work, |_, run: Result<_, Interrupted>| {
         let (observation, code) = run?;
         observations.push(observation);
@@ -167,15 +213,30 @@ fn simulate_contestants(
         Err(CommandError::Interrupted) => worst_code = ExitCode::Interrupted,
         result => result?,
     }
-    Ok(ContestantRuns { comparison, worst_code, failed_loads: Vec::new(), ignoring_rate: BTreeSet::new() })
+    Ok(ContestantRuns {
+        comparison,
+        worst_code,
+        failed_loads: Vec::new(),
+        ignoring_rate: BTreeSet::new(),
+    })
 }
 
 fn create_comparison(contestants: &[Contestant]) -> Comparison {
-    let name = |one: &Contestant| one.name.clone().unwrap_or_else(|| one.scenario.protocol.clone());
-    let named: Vec<_> = contestants.iter().map(|one| (name(one), &one.scenario)).collect();
+    let name = |one: &Contestant| {
+        one.name
+            .clone()
+            .unwrap_or_else(|| one.scenario.protocol.clone())
+    };
+    let named: Vec<_> = contestants
+        .iter()
+        .map(|one| (name(one), &one.scenario))
+        .collect();
     let (first, scenario) = &named[0];
     // The scenario of a contestant has the name `file/contestant`.
-    let file = scenario.name.strip_suffix(first.as_str()).and_then(|file| file.strip_suffix('/'));
+    let file = scenario
+        .name
+        .strip_suffix(first.as_str())
+        .and_then(|file| file.strip_suffix('/'));
     Comparison::new(file.unwrap_or(&scenario.name), &named)
 }
 
@@ -189,9 +250,18 @@ fn measure_latency_under_load(
     base: &mut ContestantRuns,
     session: &CommandContext,
 ) -> Result<Vec<LoadTestResult>> {
-    let Some(rates) = &args.sweep_load else { return Ok(Vec::new()) };
-    let seeds = SeedRange { count: args.seeds.count.min(MAX_LOAD_SEEDS), ..args.seeds };
-    let means = base.comparison.contestants.iter().filter_map(|one| one.mean(MeasureId::Throughput as usize));
+    let Some(rates) = &args.sweep_load else {
+        return Ok(Vec::new());
+    };
+    let seeds = SeedRange {
+        count: args.seeds.count.min(MAX_LOAD_SEEDS),
+        ..args.seeds
+    };
+    let means = base
+        .comparison
+        .contestants
+        .iter()
+        .filter_map(|one| one.mean(MeasureId::Throughput as usize));
     let max_throughput = means.map(|(mean, _)| mean).fold(0.0, f64::max);
     let (mut all, mut last) = (Vec::new(), Vec::<LoadTestResult>::new());
     let mut saturated: Vec<Option<String>> = Vec::new();
@@ -201,20 +271,32 @@ fn measure_latency_under_load(
                 .filter(|rate| rate * base.comparison.duration.as_secs_f64() <= MAX_OPERATIONS),
             false => rates.get(tried).copied(),
         };
-        let Some(rate) = rate.filter(|_| base.worst_code != ExitCode::Interrupted) else { break };
+        let Some(rate) = rate.filter(|_| base.worst_code != ExitCode::Interrupted) else {
+            break;
+        };
         let set = [&args.options.set[..], &[format!("clients.rate={rate:?}")]].concat();
         let mut contestants = read_contestants(args, &set, session)?;
         contestants.retain(|one| !saturated.contains(&one.name));
         let runs = simulate_contestants(args, seeds, &contestants, session)?;
         base.worst_code = base.worst_code.choose_worse_exit_code(runs.worst_code);
         last = LoadTestResult::from_comparison(&runs.comparison, rate);
-        let ignoring = last.iter().filter(|result| result.ignores_request_rate(base.comparison.duration));
-        base.ignoring_rate.extend(ignoring.map(|result| result.contestant.clone()));
+        let ignoring = last
+            .iter()
+            .filter(|result| result.ignores_request_rate(base.comparison.duration));
+        base.ignoring_rate
+            .extend(ignoring.map(|result| result.contestant.clone()));
         last.retain(|result| !base.ignoring_rate.contains(&result.contestant));
-        if runs.comparison.contestants.iter().any(|results| results.failed > 0) {
+        if runs
+            .comparison
+            .contestants
+            .iter()
+            .any(|results| results.failed > 0)
+        {
             base.failed_loads.push((set, runs.comparison));
         }
-        let newly_saturated = last.iter().filter(|result| rates.is_empty() && result.is_cluster_saturated());
+        let newly_saturated = last
+            .iter()
+            .filter(|result| rates.is_empty() && result.is_cluster_saturated());
         saturated.extend(newly_saturated.map(|result| Some(result.contestant.clone())));
         all.extend(last.iter().cloned());
     }
@@ -242,15 +324,22 @@ fn write_comparison_report(
         if !document.load.is_empty() {
             write!(text, "\n{}", format_latency_under_load(&document.load))?;
         }
-        let mut sections =
-            vec![("losses, unanswered operations and outages", describe_losses_and_outages(comparison))];
+        let mut sections = vec![(
+            "losses, unanswered operations and outages",
+            describe_losses_and_outages(comparison),
+        )];
         sections.extend(describe_contestant_differences(comparison));
         for (title, lines) in sections.into_iter().filter(|(_, lines)| !lines.is_empty()) {
             writeln!(text, "\n{}", style_text(HEADING, title))?;
-            lines.iter().try_for_each(|line| writeln!(text, "  {line}"))?;
+            lines
+                .iter()
+                .try_for_each(|line| writeln!(text, "  {line}"))?;
         }
         if comparison.seeds.len() < MIN_SAMPLE {
-            writeln!(text, "\nToo few seeds for confidence intervals: run at least {MIN_SAMPLE}.")?;
+            writeln!(
+                text,
+                "\nToo few seeds for confidence intervals: run at least {MIN_SAMPLE}."
+            )?;
         }
     }
     text.write_all(format_failed_runs(args, &args.options.set, comparison).as_bytes())?;
@@ -269,16 +358,30 @@ fn write_comparison_report(
     }
     let worse = changes.and_then(|changes| describe_regressions(changes, args.bound));
     let result = changes.map(|_| worse.as_deref().unwrap_or("no regression"));
-    let result = result.map_or(String::new(), |result| format!(" with the baseline: {result}"));
+    let result = result.map_or(String::new(), |result| {
+        format!(" with the baseline: {result}")
+    });
     let (code, verdict) = decide_verdict(runs, changes, worse);
     session.exit_code = code;
     let count = comparison.contestants.len() as u64 * comparison.runs;
-    let summary_line = format!("{count} runs compared{result}.{}", summarize_losses_and_outages(comparison));
-    session.write_verdict_and_paths(&summary_line, (code, &verdict), results.map(|(folder, _)| folder), None)
+    let summary_line = format!(
+        "{count} runs compared{result}.{}",
+        summarize_losses_and_outages(comparison)
+    );
+    session.write_verdict_and_paths(
+        &summary_line,
+        (code, &verdict),
+        results.map(|(folder, _)| folder),
+        None,
+    )
 }
 
 fn describe_regressions(changes: &BaselineDiff, bound: f64) -> Option<String> {
-    let regressions = changes.changes.iter().filter(|change| change.worse_by > bound).count();
+    let regressions = changes
+        .changes
+        .iter()
+        .filter(|change| change.worse_by > bound)
+        .count();
     let measures = pluralize(regressions as u64, "measure is", "measures are");
     // The product `0.07 * 100.0` is not exactly 7.
     let percent = (bound * 1e6).round() / 1e4;
@@ -290,19 +393,35 @@ fn decide_verdict(
     changes: Option<&BaselineDiff>,
     worse: Option<String>,
 ) -> (ExitCode, String) {
-    let Comparison { seeds, runs: count, contestants, .. } = &runs.comparison;
+    let Comparison {
+        seeds,
+        runs: count,
+        contestants,
+        ..
+    } = &runs.comparison;
     let cut = count - seeds.len() as u64;
     let is_incomplete = (seeds.len() as f64) < MIN_COMPLETE * *count as f64;
     let max_unknown = (1.0 - MIN_COMPLETE) * *count as f64;
     let shares_no_contestant = changes.is_some_and(|changes| changes.compared == 0);
     let unknown = |why: &str| (ExitCode::Unknown, format!("unknown: {why}"));
     match runs.worst_code {
-        ExitCode::Interrupted => (ExitCode::Interrupted, format!("interrupted after {count} seeds")),
-        ExitCode::Violation => (ExitCode::Violation, "invalid: a contestant violates a check".to_owned()),
+        ExitCode::Interrupted => (
+            ExitCode::Interrupted,
+            format!("interrupted after {count} seeds"),
+        ),
+        ExitCode::Violation => (
+            ExitCode::Violation,
+            "invalid: a contestant violates a check".to_owned(),
+        ),
         ExitCode::Mismatch => (ExitCode::Mismatch, "not deterministic".to_owned()),
         _ if worse.is_some() => (ExitCode::Violation, worse.unwrap_or_default()),
-        _ if is_incomplete => unknown(&format!("{cut} of {count} seeds have a run that was cut short")),
-        _ if contestants.iter().any(|one| one.verdicts[2] as f64 > max_unknown) => {
+        _ if is_incomplete => unknown(&format!(
+            "{cut} of {count} seeds have a run that was cut short"
+        )),
+        _ if contestants
+            .iter()
+            .any(|one| one.verdicts[2] as f64 > max_unknown) =>
+        {
             unknown("too many runs of a contestant are inconclusive")
         }
         _ if shares_no_contestant => unknown("the baseline has none of these contestants"),
@@ -312,11 +431,28 @@ fn decide_verdict(
 
 fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comparison) -> String {
     let mut text = String::new();
-    for results in comparison.contestants.iter().filter(|results| results.failed > 0) {
-        let ContestantResults { name, protocol, failed, .. } = results;
-        let title = format!("{} failed in {failed} of {} seeds", shorten_text(name), comparison.runs);
+    for results in comparison
+        .contestants
+        .iter()
+        .filter(|results| results.failed > 0)
+    {
+        let ContestantResults {
+            name,
+            protocol,
+            failed,
+            ..
+        } = results;
+        let title = format!(
+            "{} failed in {failed} of {} seeds",
+            shorten_text(name),
+            comparison.runs
+        );
         text += &format!("\n{}\n", style_text(BAD, title));
-        let suffix = if args.protocols.is_some() { protocol } else { name };
+        let suffix = if args.protocols.is_some() {
+            protocol
+        } else {
+            name
+        };
         let named = format!("{}#{suffix}", args.scenario);
         for ((seed, reason), &violation) in results.failures.iter().zip(&results.violation_times) {
             let replay = format_replay_command(&named, set, *seed, violation, &args.options.out);
@@ -332,9 +468,16 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], comparison: &Comp
     text
 }
 
-fn write_baseline_changes(changes: &BaselineDiff, bound: f64, text: &mut dyn Write) -> io::Result<()> {
+fn write_baseline_changes(
+    changes: &BaselineDiff,
+    bound: f64,
+    text: &mut dyn Write,
+) -> io::Result<()> {
     writeln!(text, "\n{}", style_text(HEADING, "against the baseline"))?;
-    changes.notes.iter().try_for_each(|note| writeln!(text, "  {}", style_text(WARNING, note)))?;
+    changes
+        .notes
+        .iter()
+        .try_for_each(|note| writeln!(text, "  {}", style_text(WARNING, note)))?;
     for change in &changes.changes {
         let style = if change.worse_by > bound { BAD } else { FAINT };
         writeln!(text, "  {}", style_text(style, &change.text))?;

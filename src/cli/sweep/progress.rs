@@ -42,16 +42,19 @@ pub(crate) struct ScenarioSweep<'a> {
     seeds: SeedCounts,
     /// True if a run lost writes, and no check found a violation in it.
     has_loss_without_violation: bool,
-    /// Each event that the scenario requires with `[[expect]] sometimes` must occur in at least one run.
+    /// Each event that the scenario requires with `[[expect]] sometimes` must occur in at least one
+    /// run.
     observations: Vec<EventCoverage>,
-    /// Counts regression seeds separately, because the seed range of the sweep may contain the same seeds.
+    /// Counts regression seeds separately, because the seed range of the sweep may contain the same
+    /// seeds.
     regressions: SeedCounts,
     /// The failed regression seeds that have no row in the table.
     failed_outside_table: BTreeSet<ForkedSeed>,
     changed_regressions: u64,
     added_regressions: u64,
     regressions_error: Option<String>,
-    /// For each seed with a result folder from an earlier sweep: true if the seed passed in this sweep.
+    /// For each seed with a result folder from an earlier sweep: true if the seed passed in this
+    /// sweep.
     earlier_folders: BTreeMap<ForkedSeed, bool>,
 }
 
@@ -80,8 +83,10 @@ impl SeedCounts {
         if !record.ending.is_failure() {
             return 0;
         }
-        self.first_failure.get_or_insert_with(|| (record.forked_seed(), record.violation_time));
-        self.kinds.add_with_kind(record.forked_seed(), &record.failure_kind, &record.reason)
+        self.first_failure
+            .get_or_insert_with(|| (record.forked_seed(), record.violation_time));
+        self.kinds
+            .add_with_kind(record.forked_seed(), &record.failure_kind, &record.reason)
     }
 }
 
@@ -95,8 +100,15 @@ pub(crate) enum StopReason {
 }
 
 pub(in crate::cli) fn create_run_record(execution: &FinishedRun) -> Record {
-    let FinishedRun { outcome, results, code, mismatch, .. } = execution;
-    let is_wanted = || results.expected.is_none() && crate::sweep::is_expected_violation(&results.sometimes);
+    let FinishedRun {
+        outcome,
+        results,
+        code,
+        mismatch,
+        ..
+    } = execution;
+    let is_wanted =
+        || results.expected.is_none() && crate::sweep::is_expected_violation(&results.sometimes);
     let ending = match code {
         ExitCode::Mismatch => Ending::Differs,
         ExitCode::Violation if is_wanted() => Ending::Wanted,
@@ -114,7 +126,8 @@ pub(in crate::cli) fn create_run_record(execution: &FinishedRun) -> Record {
 
 impl<'a> ScenarioSweep<'a> {
     pub(crate) fn new(plan: &'a SweepPlan<'a>, subject: &'a SweepScenario, verbose: bool) -> Self {
-        let earlier = results_folder::list_run_folders(&subject.folder).map(|(seed, _)| (seed, false));
+        let earlier =
+            results_folder::list_run_folders(&subject.folder).map(|(seed, _)| (seed, false));
         ScenarioSweep {
             plan,
             subject,
@@ -126,7 +139,12 @@ impl<'a> ScenarioSweep<'a> {
             statistics: Statistics::default(),
             seeds: SeedCounts::default(),
             has_loss_without_violation: false,
-            observations: subject.scenario.sometimes.iter().map(EventCoverage::new).collect(),
+            observations: subject
+                .scenario
+                .sometimes
+                .iter()
+                .map(EventCoverage::new)
+                .collect(),
             regressions: SeedCounts::default(),
             failed_outside_table: BTreeSet::new(),
             changed_regressions: 0,
@@ -148,21 +166,27 @@ impl<'a> ScenarioSweep<'a> {
 
     fn mark_earlier_folder(&mut self, record: &Record) {
         // With `[expect]`, an unknown verdict can be the expected result.
-        let is_conclusive = record.verdict != Verdict::Unknown || self.subject.scenario.expect.is_some();
+        let is_conclusive =
+            record.verdict != Verdict::Unknown || self.subject.scenario.expect.is_some();
         if record.ending == Ending::Passed && is_conclusive {
-            self.earlier_folders.entry(record.forked_seed()).and_modify(|has_passed| *has_passed = true);
+            self.earlier_folders
+                .entry(record.forked_seed())
+                .and_modify(|has_passed| *has_passed = true);
         }
     }
 
-    /// Returns the number of similar failures, including this failure, or 0 if the run passed. The runs of
-    /// regression seeds must be added first.
+    /// Returns the number of similar failures, including this failure, or 0 if the run passed. The
+    /// runs of regression seeds must be added first.
     pub(crate) fn add_run(&mut self, record: &Record) -> u64 {
         self.mark_earlier_folder(record);
         if record.ending == Ending::Failed {
             self.failed_outside_table.remove(&record.forked_seed());
         }
 
-        let mut work = vec![("operations ok", record.operations.ok), ("leader terms", record.leader_terms)];
+        let mut work = vec![
+            ("operations ok", record.operations.ok),
+            ("leader terms", record.leader_terms),
+        ];
         if self.verbose {
             work.extend(record.counters.list_non_fault_counters());
         }
@@ -173,12 +197,22 @@ impl<'a> ScenarioSweep<'a> {
             (work, events, faults) = Default::default();
         }
         self.statistics.add(record.verdict, &work, &events, &faults);
-        record.election.iter().for_each(|election| self.statistics.elections.add(election));
+        record
+            .election
+            .iter()
+            .for_each(|election| self.statistics.elections.add(election));
         self.statistics.measures.add(&record.measures);
-        self.statistics.figures.add(&record.forked_seed(), &record.figures);
+        self.statistics
+            .figures
+            .add(&record.forked_seed(), &record.figures);
         let lost = record.figures.get(FigureGroup::Losses, FigureField::Lost);
         self.has_loss_without_violation |= lost > Some(0) && record.verdict != Verdict::Invalid;
-        for (count, _) in self.observations.iter_mut().zip(&record.seen).filter(|(_, seen)| **seen) {
+        for (count, _) in self
+            .observations
+            .iter_mut()
+            .zip(&record.seen)
+            .filter(|(_, seen)| **seen)
+        {
             count.add(record.forked_seed());
         }
         self.seeds.add_run(record)
@@ -201,7 +235,15 @@ impl<'a> ScenarioSweep<'a> {
             return Ok(());
         }
         let text = session.choose_output_stream();
-        let (seed, Record { verdict, digest, reason, .. }) = (record.forked_seed(), record);
+        let (
+            seed,
+            Record {
+                verdict,
+                digest,
+                reason,
+                ..
+            },
+        ) = (record.forked_seed(), record);
         if !record.ending.is_failure() {
             let name = self.format_scenario_prefix();
             let ok = pluralize(record.operations.ok, "operation", "operations");
@@ -209,12 +251,26 @@ impl<'a> ScenarioSweep<'a> {
                 true => pluralize(record.leader_terms, "leader term", "leader terms") + ", ",
                 false => String::new(),
             };
-            let verdict = style_text(palette::choose_verdict_style(*verdict), format!("{verdict:7}"));
-            return writeln!(text, "seed {seed}  {verdict}  {name}{ok} ok, {terms}{digest}");
+            let verdict = style_text(
+                palette::choose_verdict_style(*verdict),
+                format!("{verdict:7}"),
+            );
+            return writeln!(
+                text,
+                "seed {seed}  {verdict}  {name}{ok} ok, {terms}{digest}"
+            );
         }
-        let label = if is_regression { "regression seed" } else { "seed" };
+        let label = if is_regression {
+            "regression seed"
+        } else {
+            "seed"
+        };
         let replay = self.format_replay_command(&seed, record.violation_time);
-        writeln!(text, "{label} {seed}  {}  {replay}", style_text(BAD, reason))?;
+        writeln!(
+            text,
+            "{label} {seed}  {}  {replay}",
+            style_text(BAD, reason)
+        )?;
         if let Some(mismatch) = execution.and_then(|execution| execution.mismatch.as_ref()) {
             report_nondeterminism(mismatch, text)?;
         }
@@ -223,15 +279,30 @@ impl<'a> ScenarioSweep<'a> {
 
     fn format_scenario_prefix(&self) -> String {
         let name = &self.subject.scenario.name;
-        if self.plan.has_several_scenarios { format!("{name}: ") } else { String::new() }
+        if self.plan.has_several_scenarios {
+            format!("{name}: ")
+        } else {
+            String::new()
+        }
     }
 
     fn format_replay_command(&self, seed: &ForkedSeed, violation: Option<SimTime>) -> String {
         let options = self.plan.options;
-        format_replay_command(&self.subject.named, &options.set, seed, violation, &options.out)
+        format_replay_command(
+            &self.subject.named,
+            &options.set,
+            seed,
+            violation,
+            &options.out,
+        )
     }
 
-    pub(super) fn save_run_data(&mut self, record: &Record, run: &FinishedRun, similar: u64) -> Result<()> {
+    pub(super) fn save_run_data(
+        &mut self,
+        record: &Record,
+        run: &FinishedRun,
+        similar: u64,
+    ) -> Result<()> {
         let scenario = &self.subject.scenario;
         let is_failed = record.ending == Ending::Failed;
         let is_regression = run.results.regression.is_some();
@@ -241,7 +312,8 @@ impl<'a> ScenarioSweep<'a> {
             let folder = self.subject.folder.join(record.forked_seed().to_string());
             results_folder::save_run_results(&folder, scenario, run)?;
         }
-        let has_room = similar <= MAX_REGRESSIONS_OF_KIND && self.added_regressions < MAX_REGRESSIONS;
+        let has_room =
+            similar <= MAX_REGRESSIONS_OF_KIND && self.added_regressions < MAX_REGRESSIONS;
         let is_added = is_failed && !is_regression && has_room && self.regressions_error.is_none();
         if let Some(path) = self.subject.regressions.as_ref().filter(|_| is_added) {
             match regressions::add(path, record, scenario) {
@@ -257,25 +329,46 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     /// After an error, the last row of the table may be incomplete, so the table is not saved.
-    pub(crate) fn add_table_row(&mut self, record: &Record, is_regression: bool) -> Result<(), FileError> {
-        let Some(table) = &mut self.table else { return Ok(()) };
-        let added = if is_regression { table.add_regression_row(record) } else { table.add_run_row(record) };
+    pub(crate) fn add_table_row(
+        &mut self,
+        record: &Record,
+        is_regression: bool,
+    ) -> Result<(), FileError> {
+        let Some(table) = &mut self.table else {
+            return Ok(());
+        };
+        let added = if is_regression {
+            table.add_regression_row(record)
+        } else {
+            table.add_run_row(record)
+        };
         added.inspect_err(|_| self.table = None)
     }
 
     pub(crate) fn save_sweep_results(&mut self) -> Result<(), FileError> {
         let summary = self.summary();
-        let Some(table) = self.table.take().filter(|_| self.seeds.runs > 0) else { return Ok(()) };
+        let Some(table) = self.table.take().filter(|_| self.seeds.runs > 0) else {
+            return Ok(());
+        };
         let mut saved = table.save_sweep_table(&summary)?;
         if saved.is_table {
-            let (count, remaining) = results_folder::remove_old_failures(self.subject, &self.earlier_folders);
-            let what = |count| pluralize(count, "result folder", "result folders") + " of earlier failures";
-            let removed = (count > 0).then(|| format!("removed {}: fixed or outdated", what(count)));
+            let (count, remaining) =
+                results_folder::remove_old_failures(self.subject, &self.earlier_folders);
+            let what = |count| {
+                pluralize(count, "result folder", "result folders") + " of earlier failures"
+            };
+            let removed =
+                (count > 0).then(|| format!("removed {}: fixed or outdated", what(count)));
             let (first, rows) = (self.plan.seeds.first, self.seeds.runs);
-            let is_in_table =
-                |seed: &ForkedSeed| seed.last_seed().0.checked_sub(first).is_some_and(|index| index < rows);
+            let is_in_table = |seed: &ForkedSeed| {
+                seed.last_seed()
+                    .0
+                    .checked_sub(first)
+                    .is_some_and(|index| index < rows)
+            };
             let kept = remaining.iter().filter(|seed| !is_in_table(seed)).count() as u64;
-            let kept = (kept > 0).then(|| format!("kept {} that are not in the new sweep.csv", what(kept)));
+            let kept = (kept > 0)
+                .then(|| format!("kept {} that are not in the new sweep.csv", what(kept)));
             saved.notes.extend([removed, kept].into_iter().flatten());
         }
         self.saved = Some(saved);
@@ -285,24 +378,43 @@ impl<'a> ScenarioSweep<'a> {
     /// The content of `sweep.json` is the same for any number of threads or shards.
     pub(crate) fn summary(&self) -> Value {
         let scenario = &self.subject.scenario;
-        let Statistics { valid, invalid, unknown, .. } = self.statistics;
-        let coverage = self.statistics.summarize_counters().map(|(name, median, runs)| {
-            let counter = json!({ "median": median, "runs": runs });
-            (name.replace(' ', "_"), counter)
-        });
+        let Statistics {
+            valid,
+            invalid,
+            unknown,
+            ..
+        } = self.statistics;
+        let coverage = self
+            .statistics
+            .summarize_counters()
+            .map(|(name, median, runs)| {
+                let counter = json!({ "median": median, "runs": runs });
+                (name.replace(' ', "_"), counter)
+            });
         let kinds = self.seeds.kinds.iter_with_names().map(|(name, kind)| {
             let seeds: Vec<String> = kind.seeds.iter().map(ToString::to_string).collect();
             json!({ "failure_kind": name, "kind": kind.shape, "count": kind.count, "seeds": seeds })
         });
-        let sometimes = self.observations.iter().map(|EventCoverage { sometimes, runs, first }| {
-            let first = first.as_ref().map(ToString::to_string);
-            let RequiredEvent { sight, check, target } = sometimes;
-            let mut observation = json!({ "sight": sight, "check": check, "runs": runs, "first": first });
-            if let Some(target) = target {
-                observation["target"] = target.to_string().into();
-            }
-            observation
-        });
+        let sometimes = self.observations.iter().map(
+            |EventCoverage {
+                 sometimes,
+                 runs,
+                 first,
+             }| {
+                let first = first.as_ref().map(ToString::to_string);
+                let RequiredEvent {
+                    sight,
+                    check,
+                    target,
+                } = sometimes;
+                let mut observation =
+                    json!({ "sight": sight, "check": check, "runs": runs, "first": first });
+                if let Some(target) = target {
+                    observation["target"] = target.to_string().into();
+                }
+                observation
+            },
+        );
         let mut summary = json!({
             "scenario": scenario.name,
             "protocol": scenario.protocol,
@@ -329,11 +441,18 @@ impl<'a> ScenarioSweep<'a> {
         });
         self.add_figures_to_summary(&mut summary);
         if !self.failed_outside_table.is_empty() {
-            summary["failed_regression_seeds"] =
-                self.failed_outside_table.iter().map(ToString::to_string).collect();
+            summary["failed_regression_seeds"] = self
+                .failed_outside_table
+                .iter()
+                .map(ToString::to_string)
+                .collect();
         }
         if !scenario.warnings.is_empty() {
-            summary["warnings"] = scenario.warnings.iter().map(convert_warning_to_json).collect();
+            summary["warnings"] = scenario
+                .warnings
+                .iter()
+                .map(convert_warning_to_json)
+                .collect();
         }
         if self.plan.is_guided {
             summary["guided"] = true.into();
@@ -362,7 +481,9 @@ impl<'a> ScenarioSweep<'a> {
     fn format_seed_range(&self) -> String {
         let first = self.plan.seeds.first;
         let end = first.checked_add(self.seeds.runs);
-        end.map_or(format!("{first}..={}", u64::MAX), |end| format!("{first}..{end}"))
+        end.map_or(format!("{first}..={}", u64::MAX), |end| {
+            format!("{first}..{end}")
+        })
     }
 
     /// A single shard does not show the fault coverage of the whole sweep.
@@ -374,25 +495,37 @@ impl<'a> ScenarioSweep<'a> {
         let faults = self.statistics.find_faults_with_low_coverage(&injected);
         // Scheduled and random faults of the same kind can have different counters.
         let mut seen = BTreeSet::new();
-        faults.iter().map(|fault| fault.kind).filter(|kind| seen.insert(*kind)).collect()
+        faults
+            .iter()
+            .map(|fault| fault.kind)
+            .filter(|kind| seen.insert(*kind))
+            .collect()
     }
 
     fn describe_low_fault_coverage(&self) -> Option<String> {
         let kinds = self.find_faults_with_low_coverage().join("`, `");
         let share = 100.0 * FaultCoverage::MIN_SHARE;
-        let note = || format!("low coverage: `{kinds}` had an effect in under {share} % of the runs");
+        let note =
+            || format!("low coverage: `{kinds}` had an effect in under {share} % of the runs");
         (!kinds.is_empty()).then(note)
     }
 
     fn explain_missing_fault_coverage(&self) -> Option<String> {
         let is_required = self.plan.require_coverage && self.statistics.invalid == 0;
-        is_required.then(|| self.describe_low_fault_coverage()).flatten()
+        is_required
+            .then(|| self.describe_low_fault_coverage())
+            .flatten()
     }
 
     fn verdict(&self) -> Verdict {
-        let Statistics { valid, invalid, unknown, .. } = self.statistics;
-        let lacks_coverage =
-            self.subject.scenario.expect.is_none() && self.explain_missing_fault_coverage().is_some();
+        let Statistics {
+            valid,
+            invalid,
+            unknown,
+            ..
+        } = self.statistics;
+        let lacks_coverage = self.subject.scenario.expect.is_none()
+            && self.explain_missing_fault_coverage().is_some();
         match (invalid, unknown) {
             (1.., _) => Verdict::Invalid,
             _ if !self.failed_outside_table.is_empty() => Verdict::Invalid,
@@ -403,14 +536,21 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     fn list_missing_expected_events(&self) -> Vec<String> {
-        self.observations.iter().filter(|count| count.runs == 0).map(EventCoverage::to_string).collect()
+        self.observations
+            .iter()
+            .filter(|count| count.runs == 0)
+            .map(EventCoverage::to_string)
+            .collect()
     }
 
     fn has_expected_result(&self) -> Option<bool> {
         let has_no_failure = self.seeds.failures == 0;
         let is_complete = self.plan.seconds.is_some() || self.seeds.runs == self.plan.seeds.count;
         // An expected event may still occur with a later seed or in another shard.
-        if is_complete && self.plan.shard.is_none() && !self.list_missing_expected_events().is_empty() {
+        if is_complete
+            && self.plan.shard.is_none()
+            && !self.list_missing_expected_events().is_empty()
+        {
             return Some(false);
         }
         let is_expected = self.seeds.expected_violations > 0 && has_no_failure;
@@ -418,16 +558,30 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     fn describe_unmet_expectations(&self) -> String {
-        let expect = self.subject.scenario.expect.as_ref().filter(|_| self.seeds.failures > 0);
+        let expect = self
+            .subject
+            .scenario
+            .expect
+            .as_ref()
+            .filter(|_| self.seeds.failures > 0);
         let verdict = expect.map(|expect| describe_expectation(expect) + " in every run");
         let missing = self.list_missing_expected_events();
         let was = if missing.len() == 1 { "was" } else { "were" };
-        let missing = (!missing.is_empty()).then(|| format!("{} {was} never observed", missing.join(", ")));
-        [verdict, missing].into_iter().flatten().collect::<Vec<_>>().join(", and ")
+        let missing =
+            (!missing.is_empty()).then(|| format!("{} {was} never observed", missing.join(", ")));
+        [verdict, missing]
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join(", and ")
     }
 
     /// If the sweep was merged from shards or has several scenarios, `seconds` is `None`.
-    pub(crate) fn print_report(&self, seconds: Option<f64>, session: &mut CommandContext) -> io::Result<()> {
+    pub(crate) fn print_report(
+        &self,
+        seconds: Option<f64>,
+        session: &mut CommandContext,
+    ) -> io::Result<()> {
         let (code, verdict) = self.choose_exit_code_and_verdict();
         let name = self.format_scenario_prefix();
         session.exit_code = session.exit_code.choose_worse_exit_code(code);
@@ -436,7 +590,11 @@ impl<'a> ScenarioSweep<'a> {
         if is_quiet {
             let kinds = self.regressions.kinds.iter().chain(self.seeds.kinds.iter());
             for kind in kinds.filter(|kind| kind.count > 1) {
-                writeln!(text, "{name}{} seeds failed in this way, first {}", kind.count, kind.seeds[0])?;
+                writeln!(
+                    text,
+                    "{name}{} seeds failed in this way, first {}",
+                    kind.count, kind.seeds[0]
+                )?;
             }
             if self.has_loss_without_violation {
                 writeln!(text, "{name}{}", self.format_summary_line())?;
@@ -445,43 +603,92 @@ impl<'a> ScenarioSweep<'a> {
             self.write_sweep_statistics(text)?;
             self.print_speed_and_warnings(seconds, text)?;
         }
-        let first = self.regressions.first_failure.as_ref().or(self.seeds.first_failure.as_ref());
+        let first = self
+            .regressions
+            .first_failure
+            .as_ref()
+            .or(self.seeds.first_failure.as_ref());
         // With `--quiet`, the summary does not repeat the replay command of the first failure.
-        let replay = first.filter(|_| !is_quiet).map(|(seed, at)| self.format_replay_command(seed, *at));
+        let replay = first
+            .filter(|_| !is_quiet)
+            .map(|(seed, at)| self.format_replay_command(seed, *at));
         let summary_line = self.format_summary_line();
         let results = self.saved.as_ref().and_then(|saved| saved.path.as_deref());
-        session.write_verdict_and_paths(&summary_line, (code, &(name + &verdict)), results, replay.as_deref())
+        session.write_verdict_and_paths(
+            &summary_line,
+            (code, &(name + &verdict)),
+            results,
+            replay.as_deref(),
+        )
     }
 
     fn format_summary_line(&self) -> String {
-        let SeedCounts { mismatches, ref first_failure, .. } = self.seeds;
+        let SeedCounts {
+            mismatches,
+            ref first_failure,
+            ..
+        } = self.seeds;
         let first = first_failure.as_ref().map(|(seed, _)| seed);
         let unmet = self.describe_unmet_expectations();
-        let expected = self.has_expected_result().map(|is_met| if is_met { Ok(()) } else { Err(&*unmet) });
-        let line = self.add_losses_and_outages(&self.statistics.summarize_sweep(mismatches, expected, first));
-        let SeedCounts { runs, failures, mismatches, ref first_failure, .. } = self.regressions;
-        let Some((seed, _)) = first_failure else { return line };
+        let expected = self
+            .has_expected_result()
+            .map(|is_met| if is_met { Ok(()) } else { Err(&*unmet) });
+        let line = self
+            .add_losses_and_outages(&self.statistics.summarize_sweep(mismatches, expected, first));
+        let SeedCounts {
+            runs,
+            failures,
+            mismatches,
+            ref first_failure,
+            ..
+        } = self.regressions;
+        let Some((seed, _)) = first_failure else {
+            return line;
+        };
         let seeds = pluralize(runs, "regression seed", "regression seeds");
-        let regressions = format!("{} of {seeds} failed; first at seed {seed}.", failures + mismatches);
-        // The regression seeds run first, so `--max-failures` can end a sweep before any other seed runs.
-        if self.seeds.runs == 0 { regressions } else { format!("{regressions} {line}") }
+        let regressions = format!(
+            "{} of {seeds} failed; first at seed {seed}.",
+            failures + mismatches
+        );
+        // The regression seeds run first, so `--max-failures` can end a sweep before any other seed
+        // runs.
+        if self.seeds.runs == 0 {
+            regressions
+        } else {
+            format!("{regressions} {line}")
+        }
     }
 
-    /// The line omits what only accompanies violations, because the tables above it have all figures.
+    /// The line omits what only accompanies violations, because the tables above it have all
+    /// figures.
     fn add_losses_and_outages(&self, verdict: &str) -> String {
         let figures = &self.statistics.figures;
-        let losses = figures.describe_losses().filter(|_| self.has_loss_without_violation);
-        let outage = figures.describe_ongoing_outages().filter(|_| self.statistics.invalid == 0);
-        let levels: Vec<&str> =
-            self.subject.scenario.promises.iter().map(|level| level.find_check_name()).collect();
+        let losses = figures
+            .describe_losses()
+            .filter(|_| self.has_loss_without_violation);
+        let outage = figures
+            .describe_ongoing_outages()
+            .filter(|_| self.statistics.invalid == 0);
+        let levels: Vec<&str> = self
+            .subject
+            .scenario
+            .promises
+            .iter()
+            .map(|level| level.find_check_name())
+            .collect();
         surround_verdict(losses.as_deref(), &levels, verdict, outage.as_deref())
     }
 
     /// The table does not repeat the figures of the table of losses.
     fn format_measurement_table(&self) -> String {
-        let Statistics { measures, figures, .. } = &self.statistics;
+        let Statistics {
+            measures, figures, ..
+        } = &self.statistics;
         let requested = &self.subject.scenario.measures;
-        let has_account = figures.histogram(FigureGroup::Losses, FigureField::Lost).total > 0;
+        let has_account = figures
+            .histogram(FigureGroup::Losses, FigureField::Lost)
+            .total
+            > 0;
         if has_account && !figures.has_runs_of_earlier_release() {
             return measures
                 .create_table_without(requested, &["acknowledged", "lost", "dirty_reads"])
@@ -498,25 +705,45 @@ impl<'a> ScenarioSweep<'a> {
     fn write_sweep_statistics(&self, text: &mut dyn io::Write) -> io::Result<()> {
         let scenario = &self.subject.scenario;
         let injected = FaultCoverage::list_injected_faults(scenario);
-        let table = self.statistics.format_sweep_statistics(&injected, self.verbose);
-        let (name, seeds) = (style_text(HEADING, &scenario.name), self.format_seed_range());
-        writeln!(text, "{name}: {}, seeds {seeds}\n\n{table}", scenario.protocol)?;
+        let table = self
+            .statistics
+            .format_sweep_statistics(&injected, self.verbose);
+        let (name, seeds) = (
+            style_text(HEADING, &scenario.name),
+            self.format_seed_range(),
+        );
+        writeln!(
+            text,
+            "{name}: {}, seeds {seeds}\n\n{table}",
+            scenario.protocol
+        )?;
         if !scenario.measures.is_empty() {
             writeln!(text, "{}", self.format_measurement_table())?;
         }
-        self.state_coverage.iter().try_for_each(|coverage| writeln!(text, "{coverage}"))?;
+        self.state_coverage
+            .iter()
+            .try_for_each(|coverage| writeln!(text, "{coverage}"))?;
         if !scenario.sometimes.is_empty() {
             let mut table = TextTable::default();
             table.add_heading("sometimes", ["in runs", "first seed"]);
             for count in &self.observations {
-                let first = count.first.as_ref().map_or("never".to_owned(), ToString::to_string);
+                let first = count
+                    .first
+                    .as_ref()
+                    .map_or("never".to_owned(), ToString::to_string);
                 let label = format!("  {}", count.to_string().replace('`', ""));
                 table.add_row(&label, [count.runs.to_string(), first]);
             }
             writeln!(text, "{table}")?;
         }
-        let all = [("failures by kind", &self.seeds.kinds), ("regressions by kind", &self.regressions.kinds)];
-        for (heading, kinds) in all.into_iter().filter(|(_, kinds)| kinds.iter().next().is_some()) {
+        let all = [
+            ("failures by kind", &self.seeds.kinds),
+            ("regressions by kind", &self.regressions.kinds),
+        ];
+        for (heading, kinds) in all
+            .into_iter()
+            .filter(|(_, kinds)| kinds.iter().next().is_some())
+        {
             let mut table = TextTable::default();
             table.add_heading(heading, ["seeds", "first seed"]);
             for (name, kind) in kinds.iter_with_names().take(MAX_KINDS) {
@@ -526,43 +753,103 @@ impl<'a> ScenarioSweep<'a> {
             writeln!(text, "{table}")?;
             let count = kinds.iter().count();
             if count > MAX_KINDS {
-                writeln!(text, "showing the first {MAX_KINDS} of {count} kinds of failures")?;
+                writeln!(
+                    text,
+                    "showing the first {MAX_KINDS} of {count} kinds of failures"
+                )?;
             }
         }
         Ok(())
     }
 
-    fn print_speed_and_warnings(&self, seconds: Option<f64>, text: &mut dyn io::Write) -> io::Result<()> {
+    fn print_speed_and_warnings(
+        &self,
+        seconds: Option<f64>,
+        text: &mut dyn io::Write,
+    ) -> io::Result<()> {
         if let Some(seconds) = seconds {
             let rate = |amount: f64| amount / seconds.max(1e-9);
             let (seeds, simulated) = (rate(self.seeds.runs as f64), rate(self.seeds.sim_seconds));
-            let took = format!("took {seconds:.2} s: {seeds:.1} seeds a second, {simulated:.1} simulated");
+            let took =
+                format!("took {seconds:.2} s: {seeds:.1} seeds a second, {simulated:.1} simulated");
             writeln!(text, "{}", style_text(FAINT, took + " seconds a second"))?;
         }
-        let ScenarioSweep { subject, changed_regressions: changed, added_regressions: added, .. } = *self;
-        let SeedCounts { lost_histories: panics, failures, .. } = self.seeds;
-        let SeedCounts { runs, failures: failed, mismatches, .. } = self.regressions;
-        let why = self.regressions_error.as_deref().or(subject.why_no_regressions).filter(|_| failures > 0);
-        let path = subject.regressions.as_ref().map(|path| path.display().to_string());
+        let ScenarioSweep {
+            subject,
+            changed_regressions: changed,
+            added_regressions: added,
+            ..
+        } = *self;
+        let SeedCounts {
+            lost_histories: panics,
+            failures,
+            ..
+        } = self.seeds;
+        let SeedCounts {
+            runs,
+            failures: failed,
+            mismatches,
+            ..
+        } = self.regressions;
+        let why = self
+            .regressions_error
+            .as_deref()
+            .or(subject.why_no_regressions)
+            .filter(|_| failures > 0);
+        let path = subject
+            .regressions
+            .as_ref()
+            .map(|path| path.display().to_string());
         let path = path.unwrap_or_else(|| "the regressions file of shard 0".to_owned());
-        let panicked = pluralize(panics, "run ended in a panic and is", "runs ended in a panic and are");
-        let again = format!("{} of {runs} failed again (run first, not counted above)", failed + mismatches);
+        let panicked = pluralize(
+            panics,
+            "run ended in a panic and is",
+            "runs ended in a panic and are",
+        );
+        let again = format!(
+            "{} of {runs} failed again (run first, not counted above)",
+            failed + mismatches
+        );
         let cause = "the program or the scenario has changed since they were recorded";
         let omitted = failures.saturating_sub(MAX_FOLDERS);
-        let coverage = self.describe_low_fault_coverage().filter(|_| self.seeds.runs >= MIN_COVERED_RUNS);
+        let coverage = self
+            .describe_low_fault_coverage()
+            .filter(|_| self.seeds.runs >= MIN_COVERED_RUNS);
         let note = |count: u64, note: String| (count > 0).then_some(note);
         let notes = [
-            note(panics, format!("{panicked} excluded from these medians and shares")),
-            note(omitted, format!("only the first {MAX_FOLDERS} of {failures} failures have result folders")),
+            note(
+                panics,
+                format!("{panicked} excluded from these medians and shares"),
+            ),
+            note(
+                omitted,
+                format!("only the first {MAX_FOLDERS} of {failures} failures have result folders"),
+            ),
             coverage.map(|note| style_text(WARNING, note)),
             why.map(|why| format!("failing seeds are not added to a regressions file: {why}")),
             note(runs, format!("earlier failures in {path}: {again}")),
-            note(changed, format!("{changed} of them ran with another digest: {cause}")),
-            note(added, format!("added {} to {path}", pluralize(added, "failing seed", "failing seeds"))),
+            note(
+                changed,
+                format!("{changed} of them ran with another digest: {cause}"),
+            ),
+            note(
+                added,
+                format!(
+                    "added {} to {path}",
+                    pluralize(added, "failing seed", "failing seeds")
+                ),
+            ),
         ];
         let saved = self.saved.iter().flat_map(|saved| saved.notes.clone());
-        let stop = self.describe_early_stop().map(|note| style_text(WARNING, note));
-        notes.into_iter().flatten().chain(saved).chain(stop).try_for_each(|note| writeln!(text, "{note}"))
+        let stop = self
+            .describe_early_stop()
+            .map(|note| style_text(WARNING, note));
+        notes
+            .into_iter()
+            .flatten()
+            .chain(saved)
+            .chain(stop)
+            .try_for_each(|note| writeln!(text, "{note}"))
     }
 
     fn describe_early_stop(&self) -> Option<String> {
@@ -584,11 +871,17 @@ impl<'a> ScenarioSweep<'a> {
         let (expect, failures) = (self.subject.scenario.expect.as_ref(), self.seeds.failures);
         let stop = self.describe_early_stop();
         let cause = self.stop_reason.filter(|_| stop.is_some());
-        // If shards are missing, or if the reader of stdout closed the pipe, some seeds have not run and may fail.
-        let is_open =
-            matches!(cause, Some(StopReason::ShardsMissing | StopReason::OutputClosed)) && failures == 0;
-        let (verdict, is_met) =
-            if is_open { (Verdict::Unknown, None) } else { (self.verdict(), self.has_expected_result()) };
+        // If shards are missing, or if the reader of stdout closed the pipe, some seeds have not
+        // run and may fail.
+        let is_open = matches!(
+            cause,
+            Some(StopReason::ShardsMissing | StopReason::OutputClosed)
+        ) && failures == 0;
+        let (verdict, is_met) = if is_open {
+            (Verdict::Unknown, None)
+        } else {
+            (self.verdict(), self.has_expected_result())
+        };
         let mismatches = self.seeds.mismatches + self.regressions.mismatches;
         let code = match cause {
             Some(StopReason::Interrupted) => ExitCode::Interrupted,
@@ -598,7 +891,13 @@ impl<'a> ScenarioSweep<'a> {
         };
         let stop = stop.map_or(String::new(), |note| format!("; {note}"));
         if mismatches > 0 {
-            return (code, format!("not deterministic, {}{stop}", pluralize(mismatches, "seed", "seeds")));
+            return (
+                code,
+                format!(
+                    "not deterministic, {}{stop}",
+                    pluralize(mismatches, "seed", "seeds")
+                ),
+            );
         }
         let only_regressions_failed = failures == 0 && self.regressions.failures > 0;
         let mut text = match (expect, is_met) {
@@ -608,9 +907,15 @@ impl<'a> ScenarioSweep<'a> {
             (Some(expect), _) if failures > 0 => {
                 let is = if failures == 1 { "is" } else { "are" };
                 let expected = format_verdict(verdict, Some((expect, false)));
-                format!("{expected} in every run: {failures} of {} {is} not", self.seeds.runs)
+                format!(
+                    "{expected} in every run: {failures} of {} {is} not",
+                    self.seeds.runs
+                )
             }
-            _ => format_verdict(verdict, expect.filter(|_| !is_open).zip(Some(failures == 0))),
+            _ => format_verdict(
+                verdict,
+                expect.filter(|_| !is_open).zip(Some(failures == 0)),
+            ),
         };
         let missing = self.list_missing_expected_events();
         if is_met == Some(false) && !missing.is_empty() {
@@ -619,7 +924,10 @@ impl<'a> ScenarioSweep<'a> {
         if self.plan.options.check_determinism {
             text += ", deterministic";
         }
-        if let Some(note) = self.explain_missing_fault_coverage().filter(|_| !only_regressions_failed) {
+        if let Some(note) = self
+            .explain_missing_fault_coverage()
+            .filter(|_| !only_regressions_failed)
+        {
             text += &format!("; no violation, but {note}");
         }
         let SeedCounts { runs, failures, .. } = self.regressions;

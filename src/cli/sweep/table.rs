@@ -2,7 +2,8 @@
 //!
 //! 1. The file header describes the sweep. Each line of the header has a name and a value.
 //! 2. The table heading has the names of the columns.
-//! 3. The table has a row for each finished seed. In shard 0, a marked row for each regression seed comes first.
+//! 3. The table has a row for each finished seed. In shard 0, a marked row for each regression seed
+//!    comes first.
 //! 4. The last line has the number of unmarked rows and a checksum.
 
 use std::fs;
@@ -52,8 +53,12 @@ impl SweepTable {
         }
         let mut draft = FileBatch::new(&folder)?;
         let file = draft.open(&name)?;
-        let header = plan.shard.map(|(shard, all)| ShardHeader::new(plan, subject, shard, all));
-        let mut lines = header.as_ref().map_or(Vec::new(), ShardHeader::format_header_lines);
+        let header = plan
+            .shard
+            .map(|(shard, all)| ShardHeader::new(plan, subject, shard, all));
+        let mut lines = header
+            .as_ref()
+            .map_or(Vec::new(), ShardHeader::format_header_lines);
         lines.push(match header {
             Some(_) => Record::format_table_heading(),
             None => Record::format_heading_with_counters(&[]),
@@ -69,7 +74,9 @@ impl SweepTable {
             shard,
             counters: Vec::new(),
         };
-        lines.iter().try_for_each(|line| table.write_table_line(line))?;
+        lines
+            .iter()
+            .try_for_each(|line| table.write_table_line(line))?;
         Ok(table)
     }
 
@@ -81,9 +88,14 @@ impl SweepTable {
             }
         }
 
-        // Without counters, `sweep.csv` has its final form, and `add_counter_columns` need not copy it.
+        // Without counters, `sweep.csv` has its final form, and `add_counter_columns` need not copy
+        // it.
         let is_final = self.shard.is_none() && self.counters.is_empty();
-        self.write_table_line(&if is_final { record.format_row_with_counters(&[]) } else { record.row() })
+        self.write_table_line(&if is_final {
+            record.format_row_with_counters(&[])
+        } else {
+            record.row()
+        })
     }
 
     /// Only a shard stores the runs of regression seeds, for `atropos merge`.
@@ -101,7 +113,11 @@ impl SweepTable {
             let rows = self.file.get_mut();
             rows.rewind()?;
 
-            writeln!(file, "{}", Record::format_heading_with_counters(&self.counters))?;
+            writeln!(
+                file,
+                "{}",
+                Record::format_heading_with_counters(&self.counters)
+            )?;
             for row in BufReader::new(rows).lines().skip(1) {
                 let record = Record::parse(&row?).ok_or(io::ErrorKind::InvalidData)?;
                 writeln!(file, "{}", record.format_row_with_counters(&self.counters))?;
@@ -126,14 +142,25 @@ impl SweepTable {
         if !self.counters.is_empty() {
             self.add_counter_columns()?;
         }
-        self.draft.write(FILES[1], |file| writeln!(file, "{summary}"))?;
+        self.draft
+            .write(FILES[1], |file| writeln!(file, "{summary}"))?;
         let SweepTable { draft, folder, .. } = self;
-        let (is_table, note) = results_folder::publish_results(draft, &folder, FILES, summary, &[])?;
-        Ok(SavedSweep { path: Some(folder), is_table, notes: Vec::from_iter(note) })
+        let (is_table, note) =
+            results_folder::publish_results(draft, &folder, FILES, summary, &[])?;
+        Ok(SavedSweep {
+            path: Some(folder),
+            is_table,
+            notes: Vec::from_iter(note),
+        })
     }
 
-    fn save_shard_results(mut self, header: &ShardHeader, count: u64) -> Result<SavedSweep, FileError> {
-        // If two sweeps end at the same time, an incomplete shard must not replace a complete shard.
+    fn save_shard_results(
+        mut self,
+        header: &ShardHeader,
+        count: u64,
+    ) -> Result<SavedSweep, FileError> {
+        // If two sweeps end at the same time, an incomplete shard must not replace a complete
+        // shard.
         let _lock = lock_folder(&self.folder);
         let path = self.folder.join(&self.name);
         let shown = path.display();
@@ -146,14 +173,25 @@ impl SweepTable {
         };
         if let Some(why) = why_kept {
             let note = format!("{shown} {why} and is kept; the finished seeds are not saved");
-            return Ok(SavedSweep { path: None, notes: vec![note], is_table: false });
+            return Ok(SavedSweep {
+                path: None,
+                notes: vec![note],
+                is_table: false,
+            });
         }
-        let difference = before.ok().and_then(|before| header.find_different_header_field(&before.header));
-        let note = difference
-            .map(|what| format!("{shown} was from another sweep (different {what}) and is replaced"));
+        let difference = before
+            .ok()
+            .and_then(|before| header.find_different_header_field(&before.header));
+        let note = difference.map(|what| {
+            format!("{shown} was from another sweep (different {what}) and is replaced")
+        });
         self.write_table_line(&format!("end,{},{}", self.rows, self.digest))?;
         self.draft.save_files()?;
-        Ok(SavedSweep { path: Some(path), notes: Vec::from_iter(note), is_table: false })
+        Ok(SavedSweep {
+            path: Some(path),
+            notes: Vec::from_iter(note),
+            is_table: false,
+        })
     }
 }
 
@@ -172,8 +210,15 @@ pub(crate) struct ShardHeader {
 }
 
 impl ShardHeader {
-    pub(crate) fn new(plan: &SweepPlan, subject: &SweepScenario, shard: Shard, all: SeedRange) -> Self {
-        let Scenario { expect, sometimes, .. } = &subject.scenario;
+    pub(crate) fn new(
+        plan: &SweepPlan,
+        subject: &SweepScenario,
+        shard: Shard,
+        all: SeedRange,
+    ) -> Self {
+        let Scenario {
+            expect, sometimes, ..
+        } = &subject.scenario;
         let mut expectations = Digest::new();
         expectations.write(format!("{expect:?} {sometimes:?}").as_bytes());
         ShardHeader {
@@ -192,14 +237,19 @@ impl ShardHeader {
     fn format_header_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         let mut add = |name: &str, value: &str| {
-            lines.push(format!("{name} {}", value.replace('\\', r"\\").replace('\n', r"\n")));
+            lines.push(format!(
+                "{name} {}",
+                value.replace('\\', r"\\").replace('\n', r"\n")
+            ));
         };
         add("atropos", env!("CARGO_PKG_VERSION"));
         add("digest_scheme", &DIGEST_SCHEME.to_string());
         add("scenario", &self.scenario);
         add("named", &self.named);
         self.set.iter().for_each(|set| add("set", set));
-        self.settings.iter().for_each(|settings| add("settings", settings));
+        self.settings
+            .iter()
+            .for_each(|settings| add("settings", settings));
         add("expectations", &self.expectations);
         add("check_determinism", &self.check_determinism.to_string());
         if self.is_guided {
@@ -228,26 +278,47 @@ impl ShardHeader {
     }
 
     pub(crate) fn find_different_header_field(&self, other: &ShardHeader) -> Option<&'static str> {
-        let has_same_settings = self.settings.iter().any(|settings| other.settings.contains(settings));
+        let has_same_settings = self
+            .settings
+            .iter()
+            .any(|settings| other.settings.contains(settings));
         let checks = [
             (self.scenario != other.scenario, "scenarios"),
-            (!has_same_settings || self.set != other.set, "settings of the scenario"),
-            (self.expectations != other.expectations, "expectations of the scenario"),
-            (self.check_determinism != other.check_determinism, "uses of --check-determinism"),
+            (
+                !has_same_settings || self.set != other.set,
+                "settings of the scenario",
+            ),
+            (
+                self.expectations != other.expectations,
+                "expectations of the scenario",
+            ),
+            (
+                self.check_determinism != other.check_determinism,
+                "uses of --check-determinism",
+            ),
             (self.is_guided != other.is_guided, "uses of --guided"),
             (self.seeds != other.seeds, "ranges of seeds"),
             (self.shard.of != other.shard.of, "numbers of shards"),
         ];
-        checks.into_iter().find(|(differ, _)| *differ).map(|(_, what)| what)
+        checks
+            .into_iter()
+            .find(|(differ, _)| *differ)
+            .map(|(_, what)| what)
     }
 }
 
 fn list_header_values(lines: &[&str], name: &str) -> impl Iterator<Item = String> {
     let unescape = |value: &str| {
-        let parts: Vec<String> = value.split(r"\\").map(|part| part.replace(r"\n", "\n")).collect();
+        let parts: Vec<String> = value
+            .split(r"\\")
+            .map(|part| part.replace(r"\n", "\n"))
+            .collect();
         parts.join(r"\")
     };
-    lines.iter().filter_map(move |line| line.strip_prefix(name)?.strip_prefix(' ')).map(unescape)
+    lines
+        .iter()
+        .filter_map(move |line| line.strip_prefix(name)?.strip_prefix(' '))
+        .map(unescape)
 }
 
 #[derive(Debug)]
@@ -266,34 +337,55 @@ impl ShardFile {
         let damaged = |what: &str| format!("`{shown}` is not a valid shard: {what}");
         let text = fs::read_to_string(path).map_err(|error| damaged(&error.to_string()))?;
         let mut lines: Vec<&str> = text.lines().collect();
-        let last = lines.pop().filter(|_| text.ends_with('\n')).ok_or_else(|| damaged("it is truncated"))?;
+        let last = lines
+            .pop()
+            .filter(|_| text.ends_with('\n'))
+            .ok_or_else(|| damaged("it is truncated"))?;
         let mut digest = Digest::new();
         lines.iter().for_each(|line| digest.write(line.as_bytes()));
-        let headings = [Record::format_table_heading(), Record::format_earlier_heading()];
-        let place = lines.iter().position(|line| headings.iter().any(|heading| heading == line));
+        let headings = [
+            Record::format_table_heading(),
+            Record::format_earlier_heading(),
+        ];
+        let place = lines
+            .iter()
+            .position(|line| headings.iter().any(|heading| heading == line));
         let place = place.ok_or_else(|| damaged("it was written by another version"))?;
         let header = &lines[..place];
         let rows = &lines[place + 1..];
-        let regressions: Vec<&str> = rows.iter().map_while(|row| row.strip_prefix(REGRESSION_MARK)).collect();
+        let regressions: Vec<&str> = rows
+            .iter()
+            .map_while(|row| row.strip_prefix(REGRESSION_MARK))
+            .collect();
         let rows = &rows[regressions.len()..];
         if last != format!("end,{},{digest}", rows.len()) {
             return Err(damaged("its checksum is wrong"));
         }
         let [atropos, digest_scheme] = ["atropos", "digest_scheme"]
             .map(|name| list_header_values(header, name).next().unwrap_or_default());
-        let header =
-            ShardHeader::parse_header_lines(header).ok_or_else(|| damaged("its header is incomplete"))?;
+        let header = ShardHeader::parse_header_lines(header)
+            .ok_or_else(|| damaged("its header is incomplete"))?;
         let ShardHeader { seeds, shard, .. } = &header;
-        let last = seeds.count.checked_sub(1).and_then(|distance| seeds.first.checked_add(distance));
+        let last = seeds
+            .count
+            .checked_sub(1)
+            .and_then(|distance| seeds.first.checked_add(distance));
         if last.is_none() || shard.of > seeds.count {
             return Err(damaged("there is no such shard"));
         }
-        if path.file_name().is_none_or(|name| name != &*results_folder::format_shard_file_name(*shard)) {
+        if path
+            .file_name()
+            .is_none_or(|name| name != &*results_folder::format_shard_file_name(*shard))
+        {
             return Err(damaged(&format!("it contains shard {shard}")));
         }
         if atropos != env!("CARGO_PKG_VERSION") || digest_scheme != DIGEST_SCHEME.to_string() {
-            let origin = format!("`{shown}` is from atropos {atropos} (digest scheme {digest_scheme})");
-            return Err(format!("{origin}, but this version is {}: run the shards again", format_version()));
+            let origin =
+                format!("`{shown}` is from atropos {atropos} (digest scheme {digest_scheme})");
+            return Err(format!(
+                "{origin}, but this version is {}: run the shards again",
+                format_version()
+            ));
         }
         let own = seeds.select_seeds_of_shard(*shard, header.is_guided);
         let parse_rows = |rows: &[&str]| {
@@ -302,11 +394,23 @@ impl ShardFile {
         };
         let records = parse_rows(rows)?;
         let regressions = parse_rows(&regressions)?;
-        let own_seeds = (0..own.count).take(records.len()).map(|index| own.seed(index));
-        if !records.iter().map(|record| record.forked_seed().last_seed()).eq(own_seeds) {
+        let own_seeds = (0..own.count)
+            .take(records.len())
+            .map(|index| own.seed(index));
+        if !records
+            .iter()
+            .map(|record| record.forked_seed().last_seed())
+            .eq(own_seeds)
+        {
             return Err(damaged("its seeds do not match its name"));
         }
-        Ok(ShardFile { path: shown, header, records, regressions, expected_records: own.count })
+        Ok(ShardFile {
+            path: shown,
+            header,
+            records,
+            regressions,
+            expected_records: own.count,
+        })
     }
 
     pub(crate) fn has_all_seeds(&self) -> bool {

@@ -17,8 +17,12 @@ impl<P: Process, C> World<P, C> {
         shape: &PartitionShape,
         targets: &[NodeId],
     ) -> Option<Shape> {
-        let (topology, clients) = (self.core.network.config.topology.clone(), self.core.clients.len() as u32);
-        let split_clients = |place: &str| Some(topology.as_ref()?.split_clients_by_place(place, clients));
+        let (topology, clients) = (
+            self.core.network.config.topology.clone(),
+            self.core.clients.len() as u32,
+        );
+        let split_clients =
+            |place: &str| Some(topology.as_ref()?.split_clients_by_place(place, clients));
         let mut others = self.filter_nodes(|node| !targets.contains(&node));
         match shape {
             PartitionShape::Groups(groups) => Shape::create_group_partition(groups),
@@ -26,10 +30,12 @@ impl<P: Process, C> World<P, C> {
                 let from = self.select_fault_targets(from, fault);
                 Shape::create_one_way_partition(from, self.select_fault_targets(to, fault))
             }
-            PartitionShape::Isolate(Target::Place { name, .. }) => Shape::create_partition_around_place(
-                &[targets.to_vec(), others],
-                &split_clients(name).unwrap_or_default(),
-            ),
+            PartitionShape::Isolate(Target::Place { name, .. }) => {
+                Shape::create_partition_around_place(
+                    &[targets.to_vec(), others],
+                    &split_clients(name).unwrap_or_default(),
+                )
+            }
             PartitionShape::Between(one, other) => {
                 let one_side = self.select_fault_targets(one, fault);
                 others.retain(|node| !one_side.contains(node));
@@ -37,31 +43,56 @@ impl<P: Process, C> World<P, C> {
                 other_side.retain(|node| !one_side.contains(node));
                 let sides = [one_side, other_side];
                 match [one, other] {
-                    [Target::Place { name, .. }, Target::Place { name: other, .. }] => {
-                        let clients = [split_clients(name)?, split_clients(other)?].map(|[inside, _]| inside);
+                    [
+                        Target::Place { name, .. },
+                        Target::Place { name: other, .. },
+                    ] => {
+                        let clients =
+                            [split_clients(name)?, split_clients(other)?].map(|[inside, _]| inside);
                         Shape::create_partition_around_place(&sides, &clients)
                     }
                     _ => Shape::create_group_partition(&sides),
                 }
             }
-            PartitionShape::Isolate(_) => Shape::create_group_partition(&[targets.to_vec(), others]),
+            PartitionShape::Isolate(_) => {
+                Shape::create_group_partition(&[targets.to_vec(), others])
+            }
             PartitionShape::Bridge(_) => {
                 let (left, right) = others.split_at(others.len() / 2);
                 Shape::create_group_partition(&[left.to_vec(), right.to_vec()])
             }
             PartitionShape::Star(_) if others.len() < 2 => None,
-            PartitionShape::Star(_) => Shape::create_partial_partition(PartialPartition::Star, targets),
-            PartitionShape::Ring(_) => Shape::create_partial_partition(PartialPartition::Ring, targets),
-            PartitionShape::Chain(order) => Shape::create_partial_partition(PartialPartition::Chain, order),
-            PartitionShape::Mesh(order) => Shape::create_partial_partition(PartialPartition::Mesh, order),
+            PartitionShape::Star(_) => {
+                Shape::create_partial_partition(PartialPartition::Star, targets)
+            }
+            PartitionShape::Ring(_) => {
+                Shape::create_partial_partition(PartialPartition::Ring, targets)
+            }
+            PartitionShape::Chain(order) => {
+                Shape::create_partial_partition(PartialPartition::Chain, order)
+            }
+            PartitionShape::Mesh(order) => {
+                Shape::create_partial_partition(PartialPartition::Mesh, order)
+            }
             PartitionShape::Random(chance) => {
-                let seed = self.core.decisions.random_stream(RandomStreamId::Nemesis(fault)).next_u64();
-                Some(Shape::Random { keys: NetworkRngSeed::new(Seed(seed)), chance: *chance })
+                let seed = self
+                    .core
+                    .decisions
+                    .random_stream(RandomStreamId::Nemesis(fault))
+                    .next_u64();
+                Some(Shape::Random {
+                    keys: NetworkRngSeed::new(Seed(seed)),
+                    chance: *chance,
+                })
             }
         }
     }
 
-    pub(super) fn heal_partition<O: Observer<P>>(&mut self, partition: PartitionId, observer: &mut O) {
+    pub(super) fn heal_partition<O: Observer<P>>(
+        &mut self,
+        partition: PartitionId,
+        observer: &mut O,
+    ) {
         if self.core.network.partitions.heal_partition(partition) {
             self.core.counters.heals += 1;
             self.core.update_link_fault_flags();
@@ -73,30 +104,68 @@ impl<P: Process, C> World<P, C> {
     pub(super) fn report_connected_node_groups<O: Observer<P>>(&mut self, observer: &mut O) {
         if observer.traces() {
             let running = self.filter_nodes(|node| self.core.nodes[node.index()].is_up());
-            let components = self.core.network.partitions.find_connected_components(&running);
-            observer.on_happening(self.core.now, &Happening::Connectivity { components: &components });
+            let components = self
+                .core
+                .network
+                .partitions
+                .find_connected_components(&running);
+            observer.on_happening(
+                self.core.now,
+                &Happening::Connectivity {
+                    components: &components,
+                },
+            );
         }
     }
 
     pub(super) fn inject_message_fault(&mut self, fault: u32, message_fault: TargetedMessageFault) {
-        if let Some(ends) = self.select_link_endpoints(fault, [&message_fault.from, &message_fault.to]) {
+        if let Some(ends) =
+            self.select_link_endpoints(fault, [&message_fault.from, &message_fault.to])
+        {
             // A repeated fault replaces its previous occurrence.
-            self.core.message_faults.retain(|active| active.entry != fault);
-            let active = ActiveMessageFault { entry: fault, ends, fault: message_fault, match_count: 0 };
+            self.core
+                .message_faults
+                .retain(|active| active.entry != fault);
+            let active = ActiveMessageFault {
+                entry: fault,
+                ends,
+                fault: message_fault,
+                match_count: 0,
+            };
             self.core.message_faults.push(active);
         }
     }
 
-    /// Messages that arrive exactly at the end of a `clog` fault must not overtake stalled messages.
-    pub(super) fn end_link_fault<O: Observer<P>>(&mut self, id: LinkFaultId, last: bool, observer: &mut O) {
+    /// Messages that arrive exactly at the end of a `clog` fault must not overtake stalled
+    /// messages.
+    pub(super) fn end_link_fault<O: Observer<P>>(
+        &mut self,
+        id: LinkFaultId,
+        last: bool,
+        observer: &mut O,
+    ) {
         if !last && self.core.network.link_faults.is_clog_fault(id) {
-            let end = FaultEvent::EndLinkFault { link_fault: id, last: true };
+            let end = FaultEvent::EndLinkFault {
+                link_fault: id,
+                last: true,
+            };
             return self.core.schedule_event(self.core.now, Event::Fault(end));
         }
-        if let Some(LinkFault { fault, from, to, .. }) = self.core.network.link_faults.end_fault(id) {
+        if let Some(LinkFault {
+            fault, from, to, ..
+        }) = self.core.network.link_faults.end_fault(id)
+        {
             let mut action = self.schedule.faults[fault as usize].action.clone();
-            action.resolve_link_endpoints(|_, is_sender| if is_sender { from.clone() } else { to.clone() });
-            observer.on_happening(self.core.now, &Happening::Over { action: &action, targets: &[] });
+            action.resolve_link_endpoints(
+                |_, is_sender| if is_sender { from.clone() } else { to.clone() },
+            );
+            observer.on_happening(
+                self.core.now,
+                &Happening::Over {
+                    action: &action,
+                    targets: &[],
+                },
+            );
         }
         self.core.update_link_fault_flags();
         self.release_stalled_messages();
@@ -119,33 +188,45 @@ impl<P: Process, C> World<P, C> {
 pub(crate) struct ActiveMessageFault {
     /// Index of the fault in the schedule.
     entry: u32,
-    /// The senders and the receivers of affected messages. An empty list selects all nodes and clients.
+    /// The senders and the receivers of affected messages. An empty list selects all nodes and
+    /// clients.
     ends: [Vec<NodeId>; 2],
     fault: TargetedMessageFault,
     match_count: u64,
 }
 
-/// Returns the effect of the first fault that affects the message. All matching faults count the message.
+/// Returns the effect of the first fault that affects the message. All matching faults count the
+/// message.
 pub(crate) fn find_message_fault_effect(
     active: &mut Vec<ActiveMessageFault>,
     link: LinkId,
     kind: &str,
 ) -> Option<MessageEffect> {
     let mut effect = None;
-    active.retain_mut(|ActiveMessageFault { ends: [from, to], fault, match_count, .. }| {
-        let is_end = |nodes: &[NodeId], end: Address| {
-            nodes.is_empty() || end.as_node().is_some_and(|node| nodes.contains(&node))
-        };
-        let is_kind = fault.message.as_deref().is_none_or(|message| message == kind);
-        if !(is_end(from, link.from) && is_end(to, link.to) && is_kind) {
-            return true;
-        }
-        *match_count += 1;
-        if *match_count >= fault.nth {
-            effect = effect.or(Some(fault.effect));
-        }
-        *match_count < fault.nth.saturating_add(fault.count - 1)
-    });
+    active.retain_mut(
+        |ActiveMessageFault {
+             ends: [from, to],
+             fault,
+             match_count,
+             ..
+         }| {
+            let is_end = |nodes: &[NodeId], end: Address| {
+                nodes.is_empty() || end.as_node().is_some_and(|node| nodes.contains(&node))
+            };
+            let is_kind = fault
+                .message
+                .as_deref()
+                .is_none_or(|message| message == kind);
+            if !(is_end(from, link.from) && is_end(to, link.to) && is_kind) {
+                return true;
+            }
+            *match_count += 1;
+            if *match_count >= fault.nth {
+                effect = effect.or(Some(fault.effect));
+            }
+            *match_count < fault.nth.saturating_add(fault.count - 1)
+        },
+    );
     effect
 }
 
@@ -159,10 +240,23 @@ mod tests {
         let mut fault = TargetedMessageFault::from(MessageFault::new(MessageEffect::Drop));
         (fault.message, fault.nth, fault.count) = (Some("Vote".to_owned()), 2, 2);
         let ends = [vec![NodeId(0)], Vec::new()];
-        let mut faults = vec![ActiveMessageFault { entry: 0, ends, fault, match_count: 0 }];
-        let messages = [(0, "Vote"), (1, "Vote"), (0, "Append"), (0, "Vote"), (0, "Vote"), (0, "Vote")];
+        let mut faults = vec![ActiveMessageFault {
+            entry: 0,
+            ends,
+            fault,
+            match_count: 0,
+        }];
+        let messages = [
+            (0, "Vote"),
+            (1, "Vote"),
+            (0, "Append"),
+            (0, "Vote"),
+            (0, "Vote"),
+            (0, "Vote"),
+        ];
         let hits = messages.map(|(from, kind)| {
-            find_message_fault_effect(&mut faults, LinkId::new(NodeId(from), NodeId(2)), kind).is_some()
+            find_message_fault_effect(&mut faults, LinkId::new(NodeId(from), NodeId(2)), kind)
+                .is_some()
         });
         assert_eq!(hits, [false, false, false, true, true, false]);
         assert!(faults.is_empty(), "the fault has affected all its messages");

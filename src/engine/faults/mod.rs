@@ -41,10 +41,26 @@ struct CrashSequence {
 }
 
 impl<P: Process> FaultSchedule<P> {
-    pub(super) fn new(WorldConfig { faults, healing, admin, .. }: WorldConfig<P>) -> Self {
+    pub(super) fn new(
+        WorldConfig {
+            faults,
+            healing,
+            admin,
+            ..
+        }: WorldConfig<P>,
+    ) -> Self {
         let occurrences = vec![0; faults.len()];
         let (sequences, moment, stay_crashed) = (Vec::new(), None, Vec::new());
-        FaultSchedule { faults, occurrences, sequences, moment, healing, is_over: false, stay_crashed, admin }
+        FaultSchedule {
+            faults,
+            occurrences,
+            sequences,
+            moment,
+            healing,
+            is_over: false,
+            stay_crashed,
+            admin,
+        }
     }
 }
 
@@ -52,8 +68,15 @@ impl<P: Process, C> World<P, C> {
     /// Faults are rare, so their code stays out of the event loop.
     #[cold]
     #[inline(never)]
-    pub(super) fn execute_fault_event<O: Observer<P>>(&mut self, event: FaultEvent, observer: &mut O) {
-        if !matches!(event, FaultEvent::ClockPoll { .. } | FaultEvent::Corrupted(_)) && !self.schedule.is_over
+    pub(super) fn execute_fault_event<O: Observer<P>>(
+        &mut self,
+        event: FaultEvent,
+        observer: &mut O,
+    ) {
+        if !matches!(
+            event,
+            FaultEvent::ClockPoll { .. } | FaultEvent::Corrupted(_)
+        ) && !self.schedule.is_over
         {
             self.core.latest_fault = self.core.now;
         }
@@ -79,31 +102,48 @@ impl<P: Process, C> World<P, C> {
                 }
             }
             FaultEvent::Heal { partition } => self.heal_partition(partition, observer),
-            FaultEvent::EndLinkFault { link_fault, last } => self.end_link_fault(link_fault, last, observer),
-            FaultEvent::EndClockFault { node, number } => self.end_clock_fault(node, number, observer),
+            FaultEvent::EndLinkFault { link_fault, last } => {
+                self.end_link_fault(link_fault, last, observer)
+            }
+            FaultEvent::EndClockFault { node, number } => {
+                self.end_clock_fault(node, number, observer)
+            }
             FaultEvent::ClockPoll { node } => self.core.synchronize_node_clock(node),
             FaultEvent::Corrupted(message) => {
-                self.core.report_lost_message(message.link, message.kind, message.why, observer);
+                self.core
+                    .report_lost_message(message.link, message.kind, message.why, observer);
             }
             FaultEvent::ClearAll => self.clear_all_faults(observer),
         }
     }
 
     fn inject_fault<O: Observer<P>>(&mut self, fault: u32, observer: &mut O) {
-        let Fault { when, mut action, lasts, max_down } = self.schedule.faults[fault as usize].clone();
-        let mut draws = self.core.decisions.random_stream(RandomStreamId::Nemesis(fault));
+        let Fault {
+            when,
+            mut action,
+            lasts,
+            max_down,
+        } = self.schedule.faults[fault as usize].clone();
+        let mut draws = self
+            .core
+            .decisions
+            .random_stream(RandomStreamId::Nemesis(fault));
         let next = when.next(self.core.now, &mut draws);
         let lasts = lasts.map(|lasts| lasts.sample(&mut draws));
         if let Some(next) = next {
-            self.core.schedule_event(next, Event::Fault(FaultEvent::Occurrence { fault }));
+            self.core
+                .schedule_event(next, Event::Fault(FaultEvent::Occurrence { fault }));
         }
         let mut targets = match action.target() {
-            Some(target) if action.damages_durable_data() => self.select_disks_to_damage(target, fault),
+            Some(target) if action.damages_durable_data() => {
+                self.select_disks_to_damage(target, fault)
+            }
             Some(target) => self.select_fault_targets(target, fault),
             None => Vec::new(),
         };
         // A rolling restart checks `max_down` before each crash.
-        if let (Some(max_down), false) = (max_down, matches!(action, Action::RollingRestart { .. })) {
+        if let (Some(max_down), false) = (max_down, matches!(action, Action::RollingRestart { .. }))
+        {
             self.limit_unavailable_nodes(max_down, action.target(), &mut targets);
         }
         self.schedule.occurrences[fault as usize] += 1;
@@ -112,9 +152,18 @@ impl<P: Process, C> World<P, C> {
         }
         action.resolve_link_endpoints(|word, _| self.select_fault_targets(word, fault));
         targets.hash(&mut self.core.digest);
-        observer.on_happening(self.core.now, &Happening::Fault { action: &action, targets: &targets, lasts });
-        if !matches!(action, Action::Partition(_) | Action::CrashLoop { .. } | Action::RollingRestart { .. })
-        {
+        observer.on_happening(
+            self.core.now,
+            &Happening::Fault {
+                action: &action,
+                targets: &targets,
+                lasts,
+            },
+        );
+        if !matches!(
+            action,
+            Action::Partition(_) | Action::CrashLoop { .. } | Action::RollingRestart { .. }
+        ) {
             self.log_injection(fault, (&action, &targets, lasts), None);
         }
         match &action {
@@ -128,7 +177,8 @@ impl<P: Process, C> World<P, C> {
                     None => self.core.counters.misses += 1,
                     Some(partition) => {
                         self.core.counters.partitions += 1;
-                        self.core.schedule_fault_event(lasts, FaultEvent::Heal { partition });
+                        self.core
+                            .schedule_fault_event(lasts, FaultEvent::Heal { partition });
                         self.report_connected_node_groups(observer);
                     }
                 }
@@ -141,17 +191,31 @@ impl<P: Process, C> World<P, C> {
             }
             Action::Links { from, to, effect } => {
                 if let Some(ends) = self.select_link_endpoints(fault, [from, to]) {
-                    let link_fault = self.core.network.link_faults.begin_fault(fault, ends, *effect);
-                    // A repeated `clog` fault ends its previous occurrence, which must release its messages.
+                    let link_fault = self
+                        .core
+                        .network
+                        .link_faults
+                        .begin_fault(fault, ends, *effect);
+                    // A repeated `clog` fault ends its previous occurrence, which must release its
+                    // messages.
                     self.release_stalled_messages();
-                    let end = FaultEvent::EndLinkFault { link_fault, last: false };
+                    let end = FaultEvent::EndLinkFault {
+                        link_fault,
+                        last: false,
+                    };
                     self.core.schedule_fault_event(lasts, end);
                 }
             }
             Action::Messages(messages) => self.inject_message_fault(fault, messages.clone().into()),
-            Action::TargetedMessages(messages) => self.inject_message_fault(fault, messages.clone()),
+            Action::TargetedMessages(messages) => {
+                self.inject_message_fault(fault, messages.clone())
+            }
             Action::CrashLoop { .. } | Action::RollingRestart { .. } => {
-                self.schedule.sequences.push(CrashSequence { fault, targets, step: 0 });
+                self.schedule.sequences.push(CrashSequence {
+                    fault,
+                    targets,
+                    step: 0,
+                });
                 self.continue_crash_sequence(self.schedule.sequences.len() as u32 - 1, observer);
             }
             _ => {
@@ -170,25 +234,42 @@ impl<P: Process, C> World<P, C> {
         (action, targets, lasts): (&Action, &[NodeId], Option<SimDuration>),
         partition: Option<&Shape>,
     ) {
-        let Some(mut log) = self.core.injections.take() else { return };
+        let Some(mut log) = self.core.injections.take() else {
+            return;
+        };
         if action.damages_durable_data() {
             log.exceeds_disk_limit |= self.limit_damaged_disks(targets.to_vec()) != targets;
         }
         let list_blocked = |shape: &Shape| {
-            let receivers =
-                |from| self.filter_nodes(|to| from != to && shape.blocks_link(LinkId::new(from, to)));
+            let receivers = |from| {
+                self.filter_nodes(|to| from != to && shape.blocks_link(LinkId::new(from, to)))
+            };
             self.list_all_nodes().into_iter().map(receivers).collect()
         };
         let blocked = partition.map(list_blocked).unwrap_or_default();
         let (at, action, targets) = (self.core.now, action.clone(), targets.to_vec());
-        log.faults.push(InjectedFault { at, index, action, targets, lasts, blocked });
+        log.faults.push(InjectedFault {
+            at,
+            index,
+            action,
+            targets,
+            lasts,
+            blocked,
+        });
         self.core.injections = Some(log);
     }
 
     /// Faults with random targets never damage more disks than the protocol tolerates.
     fn select_disks_to_damage(&mut self, target: &Target, fault: u32) -> Vec<NodeId> {
-        let selection = if let Target::Role { target, .. } = target { &**target } else { target };
-        if matches!(selection, Target::Nodes(_) | Target::Place { .. } | Target::All) {
+        let selection = if let Target::Role { target, .. } = target {
+            &**target
+        } else {
+            target
+        };
+        if matches!(
+            selection,
+            Target::Nodes(_) | Target::Place { .. } | Target::All
+        ) {
             return self.select_fault_targets(target, fault);
         }
         let candidates = self.filter_nodes(|node| self.tolerates_disk_damage(node));
@@ -214,10 +295,17 @@ impl<P: Process, C> World<P, C> {
         self.choose_targets_from_candidates(self.list_all_nodes(), target, fault)
     }
 
-    /// Returns the senders and the receivers that a fault affects. An empty list selects all senders or all
-    /// receivers. If no node matches a target, the fault counts as skipped.
-    fn select_link_endpoints(&mut self, fault: u32, ends: [&Option<Target>; 2]) -> Option<[Vec<NodeId>; 2]> {
-        let ends = ends.map(|end| end.as_ref().map(|target| self.select_fault_targets(target, fault)));
+    /// Returns the senders and the receivers that a fault affects. An empty list selects all
+    /// senders or all receivers. If no node matches a target, the fault counts as skipped.
+    fn select_link_endpoints(
+        &mut self,
+        fault: u32,
+        ends: [&Option<Target>; 2],
+    ) -> Option<[Vec<NodeId>; 2]> {
+        let ends = ends.map(|end| {
+            end.as_ref()
+                .map(|target| self.select_fault_targets(target, fault))
+        });
         if ends.iter().flatten().any(Vec::is_empty) {
             self.core.counters.misses += 1;
             return None;
@@ -249,8 +337,15 @@ impl<P: Process, C> World<P, C> {
                 let Some(CriticalMomentNodes { node, peer }) = self.schedule.moment else {
                     return Vec::new();
                 };
-                let node = if *target == Target::Peer { peer } else { Some(node) };
-                return node.filter(|node| candidates.contains(node)).into_iter().collect();
+                let node = if *target == Target::Peer {
+                    peer
+                } else {
+                    Some(node)
+                };
+                return node
+                    .filter(|node| candidates.contains(node))
+                    .into_iter()
+                    .collect();
             }
             Target::Follower => {
                 let followers = self.list_followers(&group);
@@ -263,12 +358,20 @@ impl<P: Process, C> World<P, C> {
             _ => return group,
         };
         let count = count.min(candidates.len());
-        let mut draws = self.core.decisions.random_stream(RandomStreamId::Nemesis(fault));
+        let mut draws = self
+            .core
+            .decisions
+            .random_stream(RandomStreamId::Nemesis(fault));
         choose_random_nodes(candidates, count, &mut draws)
     }
 
     /// If a fault targets a role, `max_down` counts only the unavailable nodes with this role.
-    fn limit_unavailable_nodes(&self, max_down: u32, target: Option<&Target>, targets: &mut Vec<NodeId>) {
+    fn limit_unavailable_nodes(
+        &self,
+        max_down: u32,
+        target: Option<&Target>,
+        targets: &mut Vec<NodeId>,
+    ) {
         let group = match target {
             Some(Target::Role { nodes, .. }) => nodes.clone(),
             _ => self.list_all_nodes(),
@@ -300,13 +403,17 @@ impl<P: Process, C> World<P, C> {
         self.schedule.is_over = true;
         let healthy = self.choose_nodes_to_recover();
         let faulty = self.filter_nodes(|node| healthy.binary_search(&node).is_err());
-        assert!(healthy.len() > faulty.len(), "only a minority of the nodes stays faulty");
+        assert!(
+            healthy.len() > faulty.len(),
+            "only a minority of the nodes stays faulty"
+        );
         (&healthy, &faulty).hash(&mut self.core.digest);
         observer.on_happening(self.core.now, &Happening::Settled { core: &healthy });
         self.core.counters.heals += self.core.network.partitions.heal_all_partitions();
         // Each faulty node either crashes or is isolated by a partition, with equal probability.
         let mut draws = self.core.decisions.random_stream(RandomStreamId::Healing);
-        let (isolated, crashed): (Vec<NodeId>, _) = faulty.into_iter().partition(|_| draws.below(2) == 0);
+        let (isolated, crashed): (Vec<NodeId>, _) =
+            faulty.into_iter().partition(|_| draws.below(2) == 0);
         self.schedule.stay_crashed = crashed.clone();
         for node in crashed {
             if self.core.nodes[node.index()].is_up() {
@@ -323,8 +430,8 @@ impl<P: Process, C> World<P, C> {
         self.report_connected_node_groups(observer);
     }
 
-    /// Ends all faults at the end of a run, except crashes and partitions that the scenario never ends. The cluster
-    /// must serve clients despite these.
+    /// Ends all faults at the end of a run, except crashes and partitions that the scenario never
+    /// ends. The cluster must serve clients despite these.
     pub(crate) fn end_faults<O: Observer<P>>(&mut self, end: SimTime, observer: &mut O) {
         self.core.now = self.core.now.max(end);
         let mut restarting = Vec::new();
@@ -366,9 +473,9 @@ impl<P: Process, C> World<P, C> {
         self.clear_faults_of_links_and_random_faults();
 
         restarting.retain(|node| !self.schedule.stay_crashed.contains(node));
-        for node in
-            self.filter_nodes(|node| self.core.nodes[node.index()].is_up() || restarting.contains(&node))
-        {
+        for node in self.filter_nodes(|node| {
+            self.core.nodes[node.index()].is_up() || restarting.contains(&node)
+        }) {
             self.recover_node(node, observer);
         }
     }
@@ -376,8 +483,16 @@ impl<P: Process, C> World<P, C> {
     /// Lists the faults that would occur again if the run went on.
     fn list_future_actions(&self) -> Vec<Action> {
         let recurs = |fault: &&Fault| fault.when.every.is_some() || fault.when.first.is_none();
-        let faults = self.schedule.faults.iter().filter(|_| !self.schedule.is_over).filter(recurs);
-        faults.filter(|fault| fault.when.until > self.core.now).map(|fault| fault.action.clone()).collect()
+        let faults = self
+            .schedule
+            .faults
+            .iter()
+            .filter(|_| !self.schedule.is_over)
+            .filter(recurs);
+        faults
+            .filter(|fault| fault.when.until > self.core.now)
+            .map(|fault| fault.action.clone())
+            .collect()
     }
 
     fn clear_faults_of_links_and_random_faults(&mut self) {
@@ -396,13 +511,20 @@ impl<P: Process, C> World<P, C> {
         let majority = all.len() / 2 + 1;
         let intact = self.filter_nodes(|node| !self.core.damaged_disks.is_disk_damaged(node));
         let draws = &mut self.core.decisions.random_stream(RandomStreamId::Healing);
-        let is_partial = self.schedule.healing.is_some_and(|healing| draws.chance(healing.core));
+        let is_partial = self
+            .schedule
+            .healing
+            .is_some_and(|healing| draws.chance(healing.core));
         if !is_partial || intact.len() < majority {
             return all;
         }
         let count = draws.between(majority as u64, intact.len() as u64) as usize;
         let healthy = choose_random_nodes(intact, count, draws);
-        if self.is_majority_of_voters(&healthy) { healthy } else { all }
+        if self.is_majority_of_voters(&healthy) {
+            healthy
+        } else {
+            all
+        }
     }
 
     /// The recovery does not restore lost or corrupted records.
@@ -410,37 +532,69 @@ impl<P: Process, C> World<P, C> {
         let now = self.core.now;
         let state = &mut self.core.nodes[node.index()];
         let incarnation = state.incarnation;
-        let stalled = state.writes.as_mut().map_or(Vec::new(), |writes| writes.disk.clear_disk_faults(now));
+        let stalled = state
+            .writes
+            .as_mut()
+            .map_or(Vec::new(), |writes| writes.disk.clear_disk_faults(now));
         if let Some(inbox) = state.inbox.as_mut() {
             inbox.slowdowns.clear();
             // A node without faults handles its next event no later than `latest`.
             let latest = now + self.core.service_time;
-            let is_late = inbox.wakes_at.is_some_and(|at| inbox.paused_until > now || at > latest);
+            let is_late = inbox
+                .wakes_at
+                .is_some_and(|at| inbox.paused_until > now || at > latest);
             inbox.paused_until = inbox.paused_until.min(now);
             if is_late {
                 inbox.wakes_at = Some(now);
-                self.core.schedule_event(now, Event::Wake { node, incarnation });
+                self.core
+                    .schedule_event(now, Event::Wake { node, incarnation });
             }
         }
         for journal in stalled {
-            self.core.schedule_event(now, Event::SyncEnd { node, journal, incarnation });
+            self.core.schedule_event(
+                now,
+                Event::SyncEnd {
+                    node,
+                    journal,
+                    incarnation,
+                },
+            );
         }
-        if self.core.nodes[node.index()].clock.as_ref().is_some_and(|own| own.clock.needs_correction(now)) {
+        if self.core.nodes[node.index()]
+            .clock
+            .as_ref()
+            .is_some_and(|own| own.clock.needs_correction(now))
+        {
             self.core.change_clock(node, Clock::clear_clock_faults);
         }
-        if self.processes[node.index()].as_ref().is_some_and(|process| !process.takes_part()) {
+        if self.processes[node.index()]
+            .as_ref()
+            .is_some_and(|process| !process.takes_part())
+        {
             self.crash_node(node, None, observer);
         }
         if !self.core.nodes[node.index()].is_up() {
             self.restart_node(node, observer);
         }
-        debug_assert!(self.core.nodes[node.index()].is_up(), "{node} is down after its recovery");
+        debug_assert!(
+            self.core.nodes[node.index()].is_up(),
+            "{node} is down after its recovery"
+        );
     }
 
     /// On FIFO links, a slow message would delay all later messages.
     fn deliver_pending_fifo_messages(&mut self) {
-        for Entry { mut time, mut sequence, slot } in self.core.queue.remove_all_entries() {
-            let link = self.core.events.peek_value(slot).and_then(Event::find_network_link);
+        for Entry {
+            mut time,
+            mut sequence,
+            slot,
+        } in self.core.queue.remove_all_entries()
+        {
+            let link = self
+                .core
+                .events
+                .peek_value(slot)
+                .and_then(Event::find_network_link);
             if link.is_some_and(|link| self.core.network.is_fifo_link(link)) {
                 (time, sequence) = (self.core.now, self.core.queue.take_sequence_number());
             }

@@ -39,19 +39,31 @@ impl<P: Process, C> World<P, C> {
                 slowdowns.retain(|(other, ..)| *other != fault);
                 slowdowns.push((fault, *service_time, self.core.now + duration));
             }
-            Action::Disk { ailment: DiskFault::Rots, .. } => self.corrupt_disk_record(node, observer),
-            Action::Disk { ailment: disk_fault, .. } => {
+            Action::Disk {
+                ailment: DiskFault::Rots,
+                ..
+            } => self.corrupt_disk_record(node, observer),
+            Action::Disk {
+                ailment: disk_fault,
+                ..
+            } => {
                 if disk_fault.damages_durable_data() {
                     self.core.damaged_disks.mark_disk_damaged(node);
                 }
                 let state = &mut self.core.nodes[node.index()];
-                state.writes.get_or_init().disk.faults.add_disk_fault(*disk_fault, self.core.now + duration);
+                state
+                    .writes
+                    .get_or_init()
+                    .disk
+                    .faults
+                    .add_disk_fault(*disk_fault, self.core.now + duration);
                 state.flags.writes_need_sync = true;
             }
             Action::Clock { change, .. } => self.inject_clock_fault(node, *change, lasts),
             Action::Admin { command, .. } => {
                 if let Some(command) = (self.schedule.admin)(command) {
-                    self.core.schedule_event(self.core.now, Event::Admin { node, command });
+                    self.core
+                        .schedule_event(self.core.now, Event::Admin { node, command });
                 }
             }
             other => unreachable!("`{}` is not a fault of a single node", other.kind()),
@@ -72,9 +84,21 @@ impl<P: Process, C> World<P, C> {
         }
         state.clear_volatile_state();
         self.processes[node.index()] = None;
-        let mut draws = self.core.decisions.random_stream(RandomStreamId::Disk(node));
-        let loss = state.writes.get_or_init().disk.simulate_crash(&self.core.disk, &mut draws);
-        let LostWriteCounts { lost, survived, torn, forgotten } = loss;
+        let mut draws = self
+            .core
+            .decisions
+            .random_stream(RandomStreamId::Disk(node));
+        let loss = state
+            .writes
+            .get_or_init()
+            .disk
+            .simulate_crash(&self.core.disk, &mut draws);
+        let LostWriteCounts {
+            lost,
+            survived,
+            torn,
+            forgotten,
+        } = loss;
         let incarnation = state.incarnation;
         (lost, survived, torn).hash(&mut self.core.digest);
         self.core.counters.crashes += 1;
@@ -84,16 +108,32 @@ impl<P: Process, C> World<P, C> {
             forgotten.hash(&mut self.core.digest);
             self.core.damaged_disks.mark_disk_lost(node);
             self.core.counters.writes_forgotten += forgotten;
-            self.report_disk_fault(node, DiskFaultEffect::Forgot { writes: forgotten }, observer);
+            self.report_disk_fault(
+                node,
+                DiskFaultEffect::Forgot { writes: forgotten },
+                observer,
+            );
         }
         let bit_rot = self.core.disk.bit_rot;
         let rots = !bit_rot.is_zero()
-            && self.core.decisions.random_stream(RandomStreamId::Rot(node)).chance(bit_rot);
+            && self
+                .core
+                .decisions
+                .random_stream(RandomStreamId::Rot(node))
+                .chance(bit_rot);
         if rots && self.tolerates_disk_damage(node) {
             self.corrupt_disk_record(node, observer);
         }
-        observer.on_happening(self.core.now, &Happening::Crashed { node, leads, writes_lost: lost });
-        self.core.schedule_fault_event(wait, FaultEvent::Restart { node, incarnation });
+        observer.on_happening(
+            self.core.now,
+            &Happening::Crashed {
+                node,
+                leads,
+                writes_lost: lost,
+            },
+        );
+        self.core
+            .schedule_fault_event(wait, FaultEvent::Restart { node, incarnation });
     }
 
     pub(super) fn restart_node<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
@@ -103,17 +143,30 @@ impl<P: Process, C> World<P, C> {
         self.core.counters.restarts += 1;
         let writes = self.core.nodes[node.index()].writes.as_mut();
         let is_replacement = writes.is_some_and(|writes| writes.disk.is_empty_replacement_disk());
-        let kind = if is_replacement { BootKind::Replacement } else { BootKind::Restart };
+        let kind = if is_replacement {
+            BootKind::Replacement
+        } else {
+            BootKind::Restart
+        };
         self.start_node(node, kind, observer);
     }
 
     /// If the node is already down, the loss of its disk does not change the time of its restart.
-    fn replace_disk<O: Observer<P>>(&mut self, node: NodeId, lasts: Option<SimDuration>, observer: &mut O) {
+    fn replace_disk<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        lasts: Option<SimDuration>,
+        observer: &mut O,
+    ) {
         let was_up = self.core.nodes[node.index()].is_up();
         if was_up {
             self.crash_node(node, lasts, observer);
         }
-        self.core.nodes[node.index()].writes.get_or_init().disk.replace_with_empty_disk();
+        self.core.nodes[node.index()]
+            .writes
+            .get_or_init()
+            .disk
+            .replace_with_empty_disk();
         self.core.damaged_disks.mark_disk_lost(node);
         self.core.counters.disks_lost += 1;
         self.report_disk_fault(node, DiskFaultEffect::Lost, observer);
@@ -122,37 +175,69 @@ impl<P: Process, C> World<P, C> {
         }
     }
 
-    pub(super) fn continue_crash_sequence<O: Observer<P>>(&mut self, sequence: u32, observer: &mut O) {
-        let CrashSequence { fault, targets, step } = &mut self.schedule.sequences[sequence as usize];
-        let Fault { action, lasts, max_down, .. } = &self.schedule.faults[*fault as usize];
+    pub(super) fn continue_crash_sequence<O: Observer<P>>(
+        &mut self,
+        sequence: u32,
+        observer: &mut O,
+    ) {
+        let CrashSequence {
+            fault,
+            targets,
+            step,
+        } = &mut self.schedule.sequences[sequence as usize];
+        let Fault {
+            action,
+            lasts,
+            max_down,
+            ..
+        } = &self.schedule.faults[*fault as usize];
         let index = *fault;
         let limit = max_down.map(|max_down| (max_down, action.target().cloned()));
-        let mut draws = self.core.decisions.random_stream(RandomStreamId::Nemesis(*fault));
-        let lasts = lasts.as_ref().map_or(SimDuration::ZERO, |lasts| lasts.sample(&mut draws));
+        let mut draws = self
+            .core
+            .decisions
+            .random_stream(RandomStreamId::Nemesis(*fault));
+        let lasts = lasts
+            .as_ref()
+            .map_or(SimDuration::ZERO, |lasts| lasts.sample(&mut draws));
         let (mut crashing, steps, up, is_rolling) = match *action {
             Action::CrashLoop { times, up, .. } => (targets.clone(), times, up, false),
-            Action::RollingRestart { up, .. } => {
-                (vec![targets[*step as usize]], targets.len() as u64, up, true)
-            }
+            Action::RollingRestart { up, .. } => (
+                vec![targets[*step as usize]],
+                targets.len() as u64,
+                up,
+                true,
+            ),
             _ => return,
         };
         *step += 1;
         if *step == steps {
             targets.clear();
         } else {
-            self.core.schedule_fault_event(Some(lasts + up), FaultEvent::NextStep { sequence });
+            self.core
+                .schedule_fault_event(Some(lasts + up), FaultEvent::NextStep { sequence });
         }
         if let Some((max_down, target)) = limit {
             self.limit_unavailable_nodes(max_down, target.as_ref(), &mut crashing);
         }
         if !crashing.is_empty() {
-            self.log_injection(index, (&Action::Crash(Target::All), &crashing, Some(lasts)), None);
+            self.log_injection(
+                index,
+                (&Action::Crash(Target::All), &crashing, Some(lasts)),
+                None,
+            );
         }
         let before = self.core.counters.crashes;
-        crashing.iter().for_each(|node| self.crash_node(*node, Some(lasts), observer));
+        crashing
+            .iter()
+            .for_each(|node| self.crash_node(*node, Some(lasts), observer));
         let crashes = self.core.counters.crashes - before;
         let counters = &mut self.core.counters;
-        *if is_rolling { &mut counters.crashes_in_turn } else { &mut counters.crashes_in_loops } += crashes;
+        *if is_rolling {
+            &mut counters.crashes_in_turn
+        } else {
+            &mut counters.crashes_in_loops
+        } += crashes;
     }
 
     fn pause_node<O: Observer<P>>(&mut self, node: NodeId, lasts: SimDuration, observer: &mut O) {
@@ -164,11 +249,21 @@ impl<P: Process, C> World<P, C> {
         let inbox = state.inbox.get_or_init();
         inbox.paused_until = inbox.paused_until.max(self.core.now + lasts);
         self.core.counters.pauses += 1;
-        observer.on_happening(self.core.now, &Happening::Paused { node, leads: self.is_leader(node), lasts });
+        observer.on_happening(
+            self.core.now,
+            &Happening::Paused {
+                node,
+                leads: self.is_leader(node),
+                lasts,
+            },
+        );
     }
 
     fn corrupt_disk_record<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
-        let mut draws = self.core.decisions.random_stream(RandomStreamId::RottenRecord(node));
+        let mut draws = self
+            .core
+            .decisions
+            .random_stream(RandomStreamId::RottenRecord(node));
         let writes = self.core.nodes[node.index()].writes.as_mut();
         if !writes.is_some_and(|writes| writes.disk.corrupt_record(&mut draws)) {
             return self.core.counters.misses += 1;
@@ -178,13 +273,22 @@ impl<P: Process, C> World<P, C> {
         self.report_disk_fault(node, DiskFaultEffect::Rotted, observer);
     }
 
-    pub(crate) fn report_sync_end(&mut self, node: NodeId, end: SyncResult, observer: &mut impl Observer<P>) {
+    pub(crate) fn report_sync_end(
+        &mut self,
+        node: NodeId,
+        end: SyncResult,
+        observer: &mut impl Observer<P>,
+    ) {
         match end {
             SyncResult::Done { refused: 0 } => {}
             SyncResult::Done { refused } => {
                 refused.hash(&mut self.core.digest);
                 self.core.counters.writes_refused += refused;
-                self.report_disk_fault(node, DiskFaultEffect::Refused { writes: refused }, observer);
+                self.report_disk_fault(
+                    node,
+                    DiskFaultEffect::Refused { writes: refused },
+                    observer,
+                );
             }
             SyncResult::Failed { writes } => {
                 writes.hash(&mut self.core.digest);
@@ -199,23 +303,36 @@ impl<P: Process, C> World<P, C> {
         }
         self.core.counters.syncs += 1;
         let writes = self.core.nodes[node.index()].writes.as_ref();
-        let has_all_writes = || writes.is_some_and(|writes| writes.disk.has_all_synced_writes(self.core.now));
+        let has_all_writes =
+            || writes.is_some_and(|writes| writes.disk.has_all_synced_writes(self.core.now));
         if self.core.damaged_disks.is_disk_damaged(node) && has_all_writes() {
             self.core.damaged_disks.mark_disk_repaired(node);
         }
     }
 
-    fn report_disk_fault<O: Observer<P>>(&self, node: NodeId, trouble: DiskFaultEffect, observer: &mut O) {
+    fn report_disk_fault<O: Observer<P>>(
+        &self,
+        node: NodeId,
+        trouble: DiskFaultEffect,
+        observer: &mut O,
+    ) {
         observer.on_happening(self.core.now, &Happening::Disk { node, trouble });
     }
 
     /// A clock fault on a node without a pending timer counts as skipped.
-    fn inject_clock_fault(&mut self, node: NodeId, change: ClockChange, lasts: Option<SimDuration>) {
+    fn inject_clock_fault(
+        &mut self,
+        node: NodeId,
+        change: ClockChange,
+        lasts: Option<SimDuration>,
+    ) {
         let mut number = None;
-        let has_timer =
-            self.core.change_clock(node, |clock, now| number = clock.apply_clock_change(now, change));
+        let has_timer = self.core.change_clock(node, |clock, now| {
+            number = clock.apply_clock_change(now, change)
+        });
         if let Some(number) = number {
-            self.core.schedule_fault_event(lasts, FaultEvent::EndClockFault { node, number });
+            self.core
+                .schedule_fault_event(lasts, FaultEvent::EndClockFault { node, number });
         }
         let counters = &mut self.core.counters;
         *match change {
@@ -226,12 +343,28 @@ impl<P: Process, C> World<P, C> {
         } += 1;
     }
 
-    pub(super) fn end_clock_fault<O: Observer<P>>(&mut self, node: NodeId, number: u64, observer: &mut O) {
+    pub(super) fn end_clock_fault<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        number: u64,
+        observer: &mut O,
+    ) {
         let mut ended = None;
-        self.core.change_clock(node, |clock, now| ended = clock.end_clock_fault(now, number));
+        self.core.change_clock(node, |clock, now| {
+            ended = clock.end_clock_fault(now, number)
+        });
         if let Some(change) = ended {
-            let action = Action::Clock { target: Target::Nodes(vec![node]), change };
-            observer.on_happening(self.core.now, &Happening::Over { action: &action, targets: &[node] });
+            let action = Action::Clock {
+                target: Target::Nodes(vec![node]),
+                change,
+            };
+            observer.on_happening(
+                self.core.now,
+                &Happening::Over {
+                    action: &action,
+                    targets: &[node],
+                },
+            );
         }
     }
 }

@@ -1,9 +1,10 @@
 //! Builds a history from all events of a file.
 //!
-//! 1. Find the clients. A process with a number is always a client. A process with a name instead of a
-//!    number may be a nemesis.
+//! 1. Find the clients. A process with a number is always a client. A process with a name instead
+//!    of a number may be a nemesis.
 //! 2. If no event has a process, assign a process to each event.
-//! 3. Extract the key from each value `[key value]` or `[key old new]`, as in Jepsen's independent tests.
+//! 3. Extract the key from each value `[key value]` or `[key old new]`, as in Jepsen's independent
+//!    tests.
 //! 4. Sort the events by time if the caller requests this order.
 
 use super::fields::{Field, ParsedEvent};
@@ -40,7 +41,10 @@ impl HistoryBuilder {
     /// Reserves memory for one event per 80 bytes of the file, the usual size of an event.
     pub(super) fn new(file_size: usize) -> Self {
         let events = Vec::with_capacity(file_size / 80);
-        HistoryBuilder { history: History::new(events), ..HistoryBuilder::default() }
+        HistoryBuilder {
+            history: History::new(events),
+            ..HistoryBuilder::default()
+        }
     }
 
     #[inline]
@@ -59,18 +63,28 @@ impl HistoryBuilder {
         if let Some(name) = parsed.process_name.take() {
             let named = &mut self.named;
             let position = *self.positions.get_or_insert_with(name.clone(), || {
-                named.push(NamedProcess { name, is_client: false, invokes: false, events: 0, error: None });
+                named.push(NamedProcess {
+                    name,
+                    is_client: false,
+                    invokes: false,
+                    events: 0,
+                    error: None,
+                });
                 named.len() - 1
             });
             let process = &mut self.named[position];
             process.is_client |= parsed.is_known_client_event();
-            process.invokes |= parsed.event.kind == Kind::Invoke && !parsed.has_field_error(Field::Type);
+            process.invokes |=
+                parsed.event.kind == Kind::Invoke && !parsed.has_field_error(Field::Type);
             process.events += 1;
             let locate = |error: Box<ParseError>| {
                 let passed = &text.as_bytes()[parsed.start..error.offset];
                 place.advance_past_text(passed).create_error(error.message)
             };
-            process.error = process.error.take().or_else(|| parsed.first_error_to_report().map(locate));
+            process.error = process
+                .error
+                .take()
+                .or_else(|| parsed.first_error_to_report().map(locate));
             parsed.event.process = FIRST_NAMED + position as u64;
         }
         self.history.push(place, parsed.jepsen_index, parsed.event);
@@ -82,39 +96,62 @@ impl HistoryBuilder {
     pub(super) fn finish(mut self) -> Result<History, HistoryError> {
         self.convert_fractional_times_to_ns();
         self.find_clients()?;
-        let lacks_processes = self.is_field_missing_in_all_events(Field::Process, &self.without_process)?;
+        let lacks_processes =
+            self.is_field_missing_in_all_events(Field::Process, &self.without_process)?;
         self.is_field_missing_in_all_events(Field::F, &self.without_f)?;
         self.remove_non_client_events();
-        if lacks_processes { assign_processes_to_events(self.history) } else { Ok(self.history) }
+        if lacks_processes {
+            assign_processes_to_events(self.history)
+        } else {
+            Ok(self.history)
+        }
     }
 
-    /// The unit of times such as 1.5 is the second. If that unit makes a time longer than 2^64 ns (584 years), the
-    /// unit is the millisecond, or else the microsecond.
+    /// The unit of times such as 1.5 is the second. If that unit makes a time longer than 2^64 ns
+    /// (584 years), the unit is the millisecond, or else the microsecond.
     fn convert_fractional_times_to_ns(&mut self) {
-        const UNITS: [(u64, &str); 3] =
-            [(1_000_000_000, "seconds"), (1_000_000, "milliseconds"), (1_000, "microseconds")];
+        const UNITS: [(u64, &str); 3] = [
+            (1_000_000_000, "seconds"),
+            (1_000_000, "milliseconds"),
+            (1_000, "microseconds"),
+        ];
         if self.fractions.is_empty() {
             return;
         }
         let times = self.history.events.iter().filter_map(|event| event.time);
         let end = times.max().unwrap_or_default().as_ns().saturating_add(1);
-        let Some((ns, unit)) = UNITS.into_iter().find(|one| end.checked_mul(one.0).is_some()) else { return };
+        let Some((ns, unit)) = UNITS
+            .into_iter()
+            .find(|one| end.checked_mul(one.0).is_some())
+        else {
+            return;
+        };
         self.fractions.resize(self.history.events.len(), 0);
         for (event, &billionths) in self.history.events.iter_mut().zip(&self.fractions) {
-            let scale = |time: SimTime| time.as_ns() * ns + u64::from(billionths) * ns / 1_000_000_000;
+            let scale =
+                |time: SimTime| time.as_ns() * ns + u64::from(billionths) * ns / 1_000_000_000;
             event.time = event.time.map(|time| SimTime::from_ns(scale(time)));
         }
         self.history.remarks.time_unit = Some(unit);
     }
 
     fn find_clients(&mut self) -> Result<(), HistoryError> {
-        let has_numbered = || self.history.events.iter().any(|event| event.process < FIRST_NAMED);
+        let has_numbered = || {
+            self.history
+                .events
+                .iter()
+                .any(|event| event.process < FIRST_NAMED)
+        };
         if !self.named.iter().any(|process| process.is_client) && !has_numbered() {
-            self.named.iter_mut().for_each(|process| process.is_client = process.invokes);
+            self.named
+                .iter_mut()
+                .for_each(|process| process.is_client = process.invokes);
         }
         let clients = self.named.iter().filter(|process| process.is_client);
         let errors = clients.filter_map(|process| process.error.as_ref());
-        errors.min_by_key(|error| (error.line, error.column)).map_or(Ok(()), |first| Err(first.clone()))
+        errors
+            .min_by_key(|error| (error.line, error.column))
+            .map_or(Ok(()), |first| Err(first.clone()))
     }
 
     fn is_client(&self, event: &Event) -> bool {
@@ -122,15 +159,27 @@ impl HistoryBuilder {
         position.is_none_or(|position| self.named[position as usize].is_client)
     }
 
-    /// Returns true if all client events lack `field`, and an error if only some client events lack `field`.
-    fn is_field_missing_in_all_events(&self, field: Field, without: &[u32]) -> Result<bool, HistoryError> {
+    /// Returns true if all client events lack `field`, and an error if only some client events lack
+    /// `field`.
+    fn is_field_missing_in_all_events(
+        &self,
+        field: Field,
+        without: &[u32],
+    ) -> Result<bool, HistoryError> {
         let events = &self.history.events;
-        let mut without = without.iter().filter(|&&index| self.is_client(&events[index as usize]));
-        let Some(&first) = without.next() else { return Ok(false) };
+        let mut without = without
+            .iter()
+            .filter(|&&index| self.is_client(&events[index as usize]));
+        let Some(&first) = without.next() else {
+            return Ok(false);
+        };
         if 1 + without.count() == events.iter().filter(|event| self.is_client(event)).count() {
             return Ok(true);
         }
-        let message = format!("{}, but other events have one", field.describe_missing_field());
+        let message = format!(
+            "{}, but other events have one",
+            field.describe_missing_field()
+        );
         Err(self.history.create_error_at(first as usize, message))
     }
 
@@ -139,14 +188,26 @@ impl HistoryBuilder {
             return;
         }
         let history = &mut self.history;
-        let numbers = history.events.iter().map(|event| event.process).filter(|&number| number < FIRST_NAMED);
+        let numbers = history
+            .events
+            .iter()
+            .map(|event| event.process)
+            .filter(|&number| number < FIRST_NAMED);
         let mut unused = numbers.max().map_or(0, |max| max + 1)..;
-        let assign = |process: &NamedProcess| if process.is_client { unused.next() } else { None };
+        let assign = |process: &NamedProcess| {
+            if process.is_client {
+                unused.next()
+            } else {
+                None
+            }
+        };
         let numbers: Vec<Option<u64>> = self.named.iter().map(assign).collect();
         let mut kept: Vec<u32> = Vec::with_capacity(history.events.len());
         for (index, event) in (0..).zip(&mut history.events) {
             if let Some(position) = event.process.checked_sub(FIRST_NAMED) {
-                let Some(number) = numbers[position as usize] else { continue };
+                let Some(number) = numbers[position as usize] else {
+                    continue;
+                };
                 event.process = number;
             }
             kept.push(index);
@@ -165,7 +226,8 @@ impl HistoryBuilder {
 
 /// Assigns each completion to the earliest matching invocation.
 fn assign_processes_to_events(mut history: History) -> Result<History, HistoryError> {
-    /// Each completion is compared with all open invocations, so the number of open invocations is limited.
+    /// Each completion is compared with all open invocations, so the number of open invocations is
+    /// limited.
     const OPEN_MAX: usize = 100;
     let mut open: Vec<usize> = Vec::new();
     let mut next = 0;
@@ -198,14 +260,27 @@ fn assign_processes_to_events(mut history: History) -> Result<History, HistoryEr
     Ok(history)
 }
 
-fn find_matching_invocation(completion: &Event, open: &[usize], history: &History) -> Option<usize> {
+fn find_matching_invocation(
+    completion: &Event,
+    open: &[usize],
+    history: &History,
+) -> Option<usize> {
     let invocations = open.iter().map(|&index| &history.events[index]).enumerate();
     let mut candidates = invocations.filter(|(_, invocation)| {
-        invocation.f == completion.f && (completion.key.is_none() || invocation.key == completion.key)
+        invocation.f == completion.f
+            && (completion.key.is_none() || invocation.key == completion.key)
     });
-    let matching = candidates.clone().find(|(_, one)| is_possible_result(&one.value, &completion.value));
+    let matching = candidates
+        .clone()
+        .find(|(_, one)| is_possible_result(&one.value, &completion.value));
     // The value of a `fail` or `info` event is often an error message.
-    let any = || if completion.kind == Kind::Ok { None } else { candidates.next() };
+    let any = || {
+        if completion.kind == Kind::Ok {
+            None
+        } else {
+            candidates.next()
+        }
+    };
     matching.or_else(any).map(|(position, _)| position)
 }
 
@@ -214,32 +289,45 @@ fn is_possible_result(argument: &Value, result: &Value) -> bool {
         (Value::Nil, _) => true,
         (Value::List(arguments), Value::List(results)) => {
             let mut pairs = arguments.iter().zip(results.iter());
-            arguments.len() == results.len() && pairs.all(|(one, other)| is_possible_result(one, other))
+            arguments.len() == results.len()
+                && pairs.all(|(one, other)| is_possible_result(one, other))
         }
         _ => argument == result,
     }
 }
 
-pub(super) fn apply_config(mut history: History, config: ReaderConfig) -> Result<History, HistoryError> {
-    let has_recognised_keys = config.keys == KeyDetection::Recognised && has_key_value_pairs(&history.events);
+pub(super) fn apply_config(
+    mut history: History,
+    config: ReaderConfig,
+) -> Result<History, HistoryError> {
+    let has_recognised_keys =
+        config.keys == KeyDetection::Recognised && has_key_value_pairs(&history.events);
     if has_recognised_keys || config.keys == KeyDetection::Independent {
         split_keys_from_values(&mut history)?;
         history.remarks.has_recognised_keys = has_recognised_keys;
     }
-    if config.by_time { sort_events_by_time(history) } else { Ok(history) }
+    if config.by_time {
+        sort_events_by_time(history)
+    } else {
+        Ok(history)
+    }
 }
 
-/// The value `[1 2]` may be the argument of a cas. The argument `[1 nil]` of a read contains the key 1.
+/// The value `[1 2]` may be the argument of a cas. The argument `[1 nil]` of a read contains the
+/// key 1.
 fn has_key_value_pairs(events: &[Event]) -> bool {
     use Function::{Acquire, Dequeue, Drain, Get, Pop, Read, Release};
-    let has_no_argument = |f: &Function| matches!(f, Read | Get | Dequeue | Drain | Pop | Acquire | Release);
+    let has_no_argument =
+        |f: &Function| matches!(f, Read | Get | Dequeue | Drain | Pop | Acquire | Release);
     let is_key_and_nil = |event: &Event| {
         let pair = event.value.as_pair();
         event.key.is_none() && pair.is_some_and(|(key, value)| !key.is_nil() && value.is_nil())
     };
     let may_be_pair = |e: &Event| matches!(e.kind, Kind::Fail | Kind::Info) || has_key_in_value(e);
     let invocations = events.iter().filter(|event| event.kind == Kind::Invoke);
-    let mut reads = invocations.filter(|event| has_no_argument(&event.f)).peekable();
+    let mut reads = invocations
+        .filter(|event| has_no_argument(&event.f))
+        .peekable();
     let is_flat_cas = |event: &Event| event.key.is_none() && extract_flat_cas(event).is_some();
     let shows_keys = reads.peek().is_some() || events.iter().any(is_flat_cas);
     shows_keys && reads.all(is_key_and_nil) && events.iter().all(may_be_pair)
@@ -260,7 +348,10 @@ fn extract_flat_cas(event: &Event) -> Option<[&Value; 3]> {
 fn extract_key_and_value(event: &Event) -> Option<(Value, Value)> {
     match extract_flat_cas(event) {
         Some([key, old, new]) => Some((key.clone(), Value::new_pair(old.clone(), new.clone()))),
-        None => event.value.as_pair().map(|(key, value)| (key.clone(), value.clone())),
+        None => event
+            .value
+            .as_pair()
+            .map(|(key, value)| (key.clone(), value.clone())),
     }
 }
 
@@ -271,7 +362,8 @@ fn split_keys_from_values(history: &mut History) -> Result<(), HistoryError> {
         if event.key.is_some() {
             continue;
         }
-        // The value of a `fail` or `info` event may be an error without a key, such as `[:timeout 3]`.
+        // The value of a `fail` or `info` event may be an error without a key, such as
+        // `[:timeout 3]`.
         let has_value = matches!(event.kind, Kind::Invoke | Kind::Ok);
         match extract_key_and_value(event) {
             Some((key, value)) if has_value || open.get(&event.process) == Some(&key) => {
@@ -296,20 +388,28 @@ fn split_keys_from_values(history: &mut History) -> Result<(), HistoryError> {
 pub(super) fn sort_events_by_time(mut history: History) -> Result<History, HistoryError> {
     let events = &history.events;
     if let Some(index) = events.iter().position(|event| event.time.is_none()) {
-        let message = "this event has no numeric `time`: the events can be sorted only if each has one";
+        let message =
+            "this event has no numeric `time`: the events can be sorted only if each has one";
         return Err(history.create_error_at(index, message.to_owned()));
     }
     let mut latest: HashTable<u64, Option<SimTime>> = HashTable::new();
-    let is_earlier = |e: &Event| latest.insert(e.process, e.time).is_some_and(|last| e.time < last);
+    let is_earlier = |e: &Event| {
+        latest
+            .insert(e.process, e.time)
+            .is_some_and(|last| e.time < last)
+    };
     if let Some(index) = events.iter().position(is_earlier) {
-        let message = "this event is earlier than the previous event of its process: the clock went backwards, so \
-            the events cannot be sorted by time";
+        let message = "this event is earlier than the previous event of its process: the clock \
+             went backwards, so the events cannot be sorted by time";
         return Err(history.create_error_at(index, message.to_owned()));
     }
     let time = |&index: &u32| events[index as usize].time;
     let mut order: Vec<u32> = (0..events.len() as u32).collect();
     order.sort_by_key(time);
-    for group in order.chunk_by_mut(|one, other| time(one) == time(other)).filter(|group| group.len() > 1) {
+    for group in order
+        .chunk_by_mut(|one, other| time(one) == time(other))
+        .filter(|group| group.len() > 1)
+    {
         sort_invocations_before_completions(events, group);
     }
     if !order.is_sorted() {
@@ -327,12 +427,20 @@ fn sort_invocations_before_completions(events: &[Event], group: &mut [u32]) {
     by_process.sort_by_key(|&index| process(index));
     let mut ranked: Vec<(usize, bool, u32)> = Vec::with_capacity(group.len());
     for own in by_process.chunk_by(|&one, &other| process(one) == process(other)) {
-        // The first of a process's simultaneous events may complete an operation that began earlier.
+        // The first of a process's simultaneous events may complete an operation that began
+        // earlier.
         let offset = usize::from(is_completion(own[0]));
-        ranked.extend(own.iter().zip(offset..).map(|(&index, at)| (at / 2, is_completion(index), index)));
+        ranked.extend(
+            own.iter()
+                .zip(offset..)
+                .map(|(&index, at)| (at / 2, is_completion(index), index)),
+        );
     }
     ranked.sort_unstable();
-    group.iter_mut().zip(ranked).for_each(|(place, (_, _, index))| *place = index);
+    group
+        .iter_mut()
+        .zip(ranked)
+        .for_each(|(place, (_, _, index))| *place = index);
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -350,7 +458,11 @@ impl History {
         for (at, event) in self.events.iter().enumerate() {
             let Some(time) = event.time else { continue };
             if time < before {
-                let times = found.get_or_insert(DecreasingTimeStats { count: 0, first: at, largest_ns: 0 });
+                let times = found.get_or_insert(DecreasingTimeStats {
+                    count: 0,
+                    first: at,
+                    largest_ns: 0,
+                });
                 times.count += 1;
                 times.largest_ns = times.largest_ns.max(before.since(time).as_ns());
             }
@@ -367,13 +479,19 @@ mod tests {
     use crate::history::Completion;
 
     fn read_process_names(text: &str) -> Result<(Vec<String>, Vec<String>), String> {
-        let history =
-            read(text.as_bytes(), None, ReadOptions::default()).map_err(|error| error.to_string())?;
-        let names = history
-            .events
+        let history = read(text.as_bytes(), None, ReadOptions::default())
+            .map_err(|error| error.to_string())?;
+        let names = history.events.iter().map(|event| {
+            history
+                .file_positions()
+                .describe_process(event.process)
+                .replace("process ", "")
+        });
+        let ignored = history
+            .file_warnings()
+            .ignored
             .iter()
-            .map(|event| history.file_positions().describe_process(event.process).replace("process ", ""));
-        let ignored = history.file_warnings().ignored.iter().map(|(name, events)| format!("{name} {events}"));
+            .map(|(name, events)| format!("{name} {events}"));
         Ok((names.collect(), ignored.collect()))
     }
 
@@ -385,10 +503,21 @@ mod tests {
             {"process":"nemesis","type":"sleep","f":["x"]}
             {"process":1,"type":"ok","f":"read","value":1}
             {"process":"a","type":"info","f":"write","value":0.5}"#;
-        let expected = (["a", "1", "1", "a"].map(str::to_owned).to_vec(), vec!["nemesis 2".to_owned()]);
-        assert_eq!(read_process_names(clients), Ok(expected.clone()), "in JSON Lines");
+        let expected = (
+            ["a", "1", "1", "a"].map(str::to_owned).to_vec(),
+            vec!["nemesis 2".to_owned()],
+        );
+        assert_eq!(
+            read_process_names(clients),
+            Ok(expected.clone()),
+            "in JSON Lines"
+        );
         let array = format!("[{}]", clients.replace('\n', ","));
-        assert_eq!(read_process_names(&array), Ok(expected.clone()), "in an array");
+        assert_eq!(
+            read_process_names(&array),
+            Ok(expected.clone()),
+            "in an array"
+        );
         let edn = "{:process :a :type :invoke :f :write :value 1} {:process :nemesis :type :info :f :kill :value 1.5}
             {:process \"1\" :type :invoke :f :read} {:process :nemesis :type :sleep :f [:x]}
             {:process 1 :type :ok :f :read :value 1} {:process a :type :info :f :write :value 0.5}";
@@ -399,18 +528,24 @@ mod tests {
     fn errors_of_a_nemesis_are_ignored() {
         let with = |f: &str| {
             read_process_names(&format!(
-                "{{\"process\":\"a\",\"type\":\"invoke\",\"f\":\"{f}\"}}\n{{\"process\":\"a\",\"type\":\"ok\",\"f\":\"read\",\"value\":1.5}}"
+                "{{\"process\":\"a\",\"type\":\"invoke\",\"f\":\"{f}\"}}\n\
+                 {{\"process\":\"a\",\"type\":\"ok\",\"f\":\"read\",\"value\":1.5}}"
             ))
         };
         assert_eq!(with("start"), with("read"), "the process completes a read");
         let error = with("read").unwrap_err();
-        assert!(error.starts_with("line 2, column 47: expected a whole number, but `1.5`"), "{error}");
+        assert!(
+            error.starts_with("line 2, column 47: expected a whole number, but `1.5`"),
+            "{error}"
+        );
     }
 
     fn read_process_numbers(text: &str) -> Result<Vec<u64>, String> {
         let history = read(text.as_bytes(), Some(Format::Edn), ReadOptions::default());
         let history = history.map_err(|error| error.to_string())?;
-        history.operations().expect("the process that invokes an operation completes it");
+        history
+            .operations()
+            .expect("the process that invokes an operation completes it");
         Ok(history.events.iter().map(|event| event.process).collect())
     }
 
@@ -430,7 +565,9 @@ mod tests {
         let text = "{:type :invoke :f :write :value 1}\n{:type :ok :f :write :value 2}";
         let error = read_process_numbers(text).unwrap_err();
         assert!(
-            error.starts_with("line 2, column 1: this `ok` of `write` completes no operation: no event has"),
+            error.starts_with(
+                "line 2, column 1: this `ok` of `write` completes no operation: no event has"
+            ),
             "{error}"
         );
         let error = read_process_numbers(&"{:type :invoke :f :read}\n".repeat(101)).unwrap_err();
@@ -441,14 +578,24 @@ mod tests {
     }
 
     fn describe_operations(text: &str, keys: KeyDetection) -> Result<Vec<String>, String> {
-        let config = ReaderConfig { keys, by_time: false };
+        let config = ReaderConfig {
+            keys,
+            by_time: false,
+        };
         let history = read_history_with_config(text.as_bytes(), Some(Format::Edn), config)
             .map_err(|error| error.to_string())?;
         let operations = history.operations().map_err(|error| error.to_string())?;
         let texts = operations.iter().map(|operation| {
-            let key = operation.key.as_ref().map_or("-".to_owned(), Value::to_string);
+            let key = operation
+                .key
+                .as_ref()
+                .map_or("-".to_owned(), Value::to_string);
             let is_ok = operation.outcome == Completion::Ok;
-            let output = if is_ok { operation.output.to_string() } else { "?".to_owned() };
+            let output = if is_ok {
+                operation.output.to_string()
+            } else {
+                "?".to_owned()
+            };
             format!("{key}: {} -> {output}", operation.input)
         });
         Ok(texts.collect())
@@ -459,29 +606,52 @@ mod tests {
 
     #[test]
     fn keys_are_detected_if_every_read_has_a_key() {
-        let split = ["7: [1,2] -> ?", "8: null -> 5"].map(str::to_owned).to_vec();
-        assert_eq!(describe_operations(PAIRS, KeyDetection::Recognised), Ok(split.clone()));
-        assert_eq!(describe_operations(PAIRS, KeyDetection::Independent), Ok(split));
-        let plain = ["-: [7,[1,2]] -> ?", "-: [8,null] -> [8,5]"].map(str::to_owned).to_vec();
-        assert_eq!(describe_operations(PAIRS, KeyDetection::Plain), Ok(plain.clone()));
+        let split = ["7: [1,2] -> ?", "8: null -> 5"]
+            .map(str::to_owned)
+            .to_vec();
+        assert_eq!(
+            describe_operations(PAIRS, KeyDetection::Recognised),
+            Ok(split.clone())
+        );
+        assert_eq!(
+            describe_operations(PAIRS, KeyDetection::Independent),
+            Ok(split)
+        );
+        let plain = ["-: [7,[1,2]] -> ?", "-: [8,null] -> [8,5]"]
+            .map(str::to_owned)
+            .to_vec();
+        assert_eq!(
+            describe_operations(PAIRS, KeyDetection::Plain),
+            Ok(plain.clone())
+        );
         let mixed = format!("{PAIRS} {{:process 2 :type :invoke :f :read :value nil}}");
-        assert_eq!(describe_operations(&mixed, KeyDetection::Recognised).unwrap()[0], plain[0]);
+        assert_eq!(
+            describe_operations(&mixed, KeyDetection::Recognised).unwrap()[0],
+            plain[0]
+        );
         assert_eq!(
             describe_operations(PAIRS.lines().next().unwrap(), KeyDetection::Recognised).unwrap(),
             plain[..1]
         );
         let error = describe_operations(&mixed, KeyDetection::Independent).unwrap_err();
-        assert!(error.ends_with("expected an independent value [key value], found null"), "{error}");
+        assert!(
+            error.ends_with("expected an independent value [key value], found null"),
+            "{error}"
+        );
     }
 
     #[test]
     fn lock_keys_are_extracted_from_key_value_pairs() {
-        let locks = "{:process 0 :type :invoke :f :acquire :value [1 nil]} {:process 0 :type :ok :f :acquire :value [1 nil]}";
+        let locks = "{:process 0 :type :invoke :f :acquire :value [1 nil]} {:process 0 :type :ok \
+             :f :acquire :value [1 nil]}";
         assert_eq!(
             describe_operations(locks, KeyDetection::Recognised),
             Ok(vec!["1: null -> null".to_owned()])
         );
-        let odd = locks.replace(":ok :f :acquire :value [1 nil]", ":ok :f :acquire :value nil");
+        let odd = locks.replace(
+            ":ok :f :acquire :value [1 nil]",
+            ":ok :f :acquire :value nil",
+        );
         assert_eq!(
             describe_operations(&odd, KeyDetection::Recognised),
             Ok(vec!["-: [1,null] -> null".to_owned()])
@@ -490,22 +660,35 @@ mod tests {
 
     #[test]
     fn fail_event_may_contain_key_and_value() {
-        let text = "{:process 0 :type :invoke :f :write :value [7 1]} {:process 0 :type :fail :f :write :value [7 1]}";
-        assert_eq!(describe_operations(text, KeyDetection::Independent), Ok(vec!["7: 1 -> ?".to_owned()]));
+        let text = "{:process 0 :type :invoke :f :write :value [7 1]} {:process 0 :type :fail :f \
+             :write :value [7 1]}";
+        assert_eq!(
+            describe_operations(text, KeyDetection::Independent),
+            Ok(vec!["7: 1 -> ?".to_owned()])
+        );
     }
 
-    const BY_TIME: ReaderConfig = ReaderConfig { keys: KeyDetection::Recognised, by_time: true };
+    const BY_TIME: ReaderConfig = ReaderConfig {
+        keys: KeyDetection::Recognised,
+        by_time: true,
+    };
 
     fn write_timed_events(events: &[(u64, Kind, u64)]) -> String {
         let line = |&(process, kind, time): &(u64, Kind, u64)| {
-            format!("{{\"process\":{process},\"type\":\"{}\",\"f\":\"read\",\"time\":{time}}}\n", kind.name())
+            format!(
+                "{{\"process\":{process},\"type\":\"{}\",\"f\":\"read\",\"time\":{time}}}\n",
+                kind.name()
+            )
         };
         events.iter().map(line).collect()
     }
 
     fn sort_and_describe_events(events: &[(u64, Kind, u64)]) -> Vec<String> {
-        let history = read_history_with_config(write_timed_events(events).as_bytes(), None, BY_TIME).unwrap();
-        history.operations().expect("each completion follows its invocation");
+        let history =
+            read_history_with_config(write_timed_events(events).as_bytes(), None, BY_TIME).unwrap();
+        history
+            .operations()
+            .expect("each completion follows its invocation");
         let texts = history.events.iter().enumerate().map(|(index, event)| {
             format!(
                 "{} {} {}",
@@ -520,43 +703,83 @@ mod tests {
     #[test]
     fn sorting_merges_the_logs_of_several_clients() {
         use Kind::{Invoke, Ok};
-        let merged = sort_and_describe_events(&[(0, Invoke, 5), (0, Ok, 9), (1, Invoke, 1), (1, Ok, 7)]);
+        let merged =
+            sort_and_describe_events(&[(0, Invoke, 5), (0, Ok, 9), (1, Invoke, 1), (1, Ok, 7)]);
         assert_eq!(merged, ["1 invoke 3", "0 invoke 1", "1 ok 4", "0 ok 2"]);
     }
 
     #[test]
     fn operations_with_a_common_timestamp_become_concurrent() {
         use Kind::{Invoke, Ok};
-        let merged = sort_and_describe_events(&[(0, Invoke, 1), (0, Ok, 2), (1, Invoke, 2), (1, Ok, 3)]);
+        let merged =
+            sort_and_describe_events(&[(0, Invoke, 1), (0, Ok, 2), (1, Invoke, 2), (1, Ok, 3)]);
         assert_eq!(merged, ["0 invoke 1", "1 invoke 3", "0 ok 2", "1 ok 4"]);
         // The operations of a single client remain sequential.
-        let events = [(0, Invoke, 1), (0, Ok, 2), (0, Invoke, 2), (0, Ok, 2), (1, Invoke, 1), (1, Ok, 2)];
+        let events = [
+            (0, Invoke, 1),
+            (0, Ok, 2),
+            (0, Invoke, 2),
+            (0, Ok, 2),
+            (1, Invoke, 1),
+            (1, Ok, 2),
+        ];
         let merged = sort_and_describe_events(&events);
-        assert_eq!(merged, ["0 invoke 1", "1 invoke 5", "0 ok 2", "1 ok 6", "0 invoke 3", "0 ok 4"]);
+        assert_eq!(
+            merged,
+            [
+                "0 invoke 1",
+                "1 invoke 5",
+                "0 ok 2",
+                "1 ok 6",
+                "0 invoke 3",
+                "0 ok 4"
+            ]
+        );
     }
 
     #[test]
     fn sorting_rejects_decreasing_and_missing_times() {
         let decreasing = write_timed_events(&[(0, Kind::Invoke, 9), (0, Kind::Ok, 5)]);
-        let error = read_history_with_config(decreasing.as_bytes(), None, BY_TIME).unwrap_err().to_string();
-        assert!(error.starts_with("line 2, column 1: this event is earlier"), "{error}");
+        let error = read_history_with_config(decreasing.as_bytes(), None, BY_TIME)
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.starts_with("line 2, column 1: this event is earlier"),
+            "{error}"
+        );
         let text = b"{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"time\":-1}";
-        let error = read_history_with_config(text, None, BY_TIME).unwrap_err().to_string();
-        assert!(error.starts_with("line 1, column 1: this event has no numeric `time`"), "{error}");
+        let error = read_history_with_config(text, None, BY_TIME)
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.starts_with("line 1, column 1: this event has no numeric `time`"),
+            "{error}"
+        );
     }
 
     #[test]
     fn decreasing_times_are_counted() {
         let decreasing_times = |times: &[u64]| {
-            let events: Vec<_> = times.iter().map(|&time| (time, Kind::Invoke, time)).collect();
-            read_history_with_config(write_timed_events(&events).as_bytes(), None, ReaderConfig::default())
-                .unwrap()
-                .find_decreasing_times()
+            let events: Vec<_> = times
+                .iter()
+                .map(|&time| (time, Kind::Invoke, time))
+                .collect();
+            read_history_with_config(
+                write_timed_events(&events).as_bytes(),
+                None,
+                ReaderConfig::default(),
+            )
+            .unwrap()
+            .find_decreasing_times()
         };
         assert_eq!(decreasing_times(&[1, 2, 2, 5]), None);
         assert_eq!(
             decreasing_times(&[9, 2, 8, 7]),
-            Some(DecreasingTimeStats { count: 2, first: 1, largest_ns: 7 })
+            Some(DecreasingTimeStats {
+                count: 2,
+                first: 1,
+                largest_ns: 7
+            })
         );
     }
 }

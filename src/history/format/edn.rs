@@ -5,20 +5,28 @@
 //! {:process 0, :type :ok, :f :cas, :value [1 2], :time 15000}
 //! ```
 //!
-//! The parser accepts [standard EDN](https://github.com/edn-format/edn), and Clojure's `#:ns{…}` and `##NaN`.
+//! The parser accepts [standard EDN](https://github.com/edn-format/edn), and Clojure's `#:ns{…}`
+//! and `##NaN`.
 
 use std::borrow::Cow;
 
 use super::builder::HistoryBuilder;
-use super::fields::{Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type};
+use super::fields::{
+    Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type,
+};
 use super::json::{DEPTH_MAX, parse_integer_token};
 use crate::base::HashTable;
-use crate::history::place::{FilePosition, ParseResult, create_position_finder, excerpt, reject_at};
+use crate::history::place::{
+    FilePosition, ParseResult, create_position_finder, excerpt, reject_at,
+};
 use crate::history::{Function, History, HistoryError, Kind, Map, Text, Value};
 
 /// If `requires_keys` is set, each event of a client must have a key.
 pub(super) fn read(text: &str, requires_keys: bool) -> Result<History, HistoryError> {
-    let (mut builder, mut find_place) = (HistoryBuilder::new(text.len()), create_position_finder(text));
+    let (mut builder, mut find_place) = (
+        HistoryBuilder::new(text.len()),
+        create_position_finder(text),
+    );
     let mut parser = EdnParser::new(text, "the end of the file");
     let events = parser.parse_events(|parsed| {
         let may_be_client = parsed.process_name.is_none() || parsed.is_known_client_event();
@@ -29,10 +37,14 @@ pub(super) fn read(text: &str, requires_keys: bool) -> Result<History, HistoryEr
         Ok(())
     });
     events.map_err(|error| error.into_history_error(text))?;
-    Ok(History { notation: parser.notation, ..builder.finish()? })
+    Ok(History {
+        notation: parser.notation,
+        ..builder.finish()?
+    })
 }
 
-/// A history stores EDN keywords as texts and EDN sets as lists. The EDN writer restores keywords and sets.
+/// A history stores EDN keywords as texts and EDN sets as lists. The EDN writer restores keywords
+/// and sets.
 #[derive(Clone, Debug, Default)]
 pub(in crate::history) struct EdnTypeHints {
     pub(super) keywords: HashTable<Text, ()>,
@@ -50,7 +62,13 @@ pub(super) struct EdnParser<'a> {
 
 impl<'a> EdnParser<'a> {
     pub(super) fn new(text: &'a str, end: &'static str) -> Self {
-        EdnParser { text, at: 0, end, depth: 0, notation: EdnTypeHints::default() }
+        EdnParser {
+            text,
+            at: 0,
+            end,
+            depth: 0,
+            notation: EdnTypeHints::default(),
+        }
     }
 
     fn parse_events(&mut self, mut push: impl FnMut(ParsedEvent) -> ParseResult) -> ParseResult {
@@ -67,7 +85,11 @@ impl<'a> EdnParser<'a> {
                 push_event(self)?;
             }
         }
-        if self.peek()?.is_some() { self.reject_next("the end of the file") } else { Ok(()) }
+        if self.peek()?.is_some() {
+            self.reject_next("the end of the file")
+        } else {
+            Ok(())
+        }
     }
 
     fn parse_event(&mut self) -> ParseResult<ParsedEvent> {
@@ -102,12 +124,17 @@ impl<'a> EdnParser<'a> {
                 Some(&byte) if is_space(byte) => self.at += 1,
                 Some(b';') => {
                     let rest = self.remaining_bytes();
-                    self.at += rest.iter().position(|&byte| byte == b'\n').unwrap_or(rest.len());
+                    self.at += rest
+                        .iter()
+                        .position(|&byte| byte == b'\n')
+                        .unwrap_or(rest.len());
                 }
-                Some(b'#') if self.remaining_bytes().starts_with(b"#_") => self.parse_nested(|parser| {
-                    parser.at += 2;
-                    parser.skip_value()
-                })?,
+                Some(b'#') if self.remaining_bytes().starts_with(b"#_") => {
+                    self.parse_nested(|parser| {
+                        parser.at += 2;
+                        parser.skip_value()
+                    })?
+                }
                 next => return Ok(next.copied()),
             }
         }
@@ -135,7 +162,10 @@ impl<'a> EdnParser<'a> {
 
     #[cold]
     pub(super) fn reject_next<T>(&self, expected: &str) -> ParseResult<T> {
-        let found = self.text[self.at..].chars().next().map_or(self.end.to_owned(), |c| format!("`{c}`"));
+        let found = self.text[self.at..]
+            .chars()
+            .next()
+            .map_or(self.end.to_owned(), |c| format!("`{c}`"));
         reject_at(self.at, format!("expected {expected}, found {found}"))
     }
 
@@ -156,8 +186,10 @@ impl<'a> EdnParser<'a> {
                 }
                 None | Some(b')' | b']' | b'}') => {
                     let (open, close) = (&self.text[start..=start], char::from(close));
-                    let line = FilePosition::START.advance_past_text(&self.text.as_bytes()[..start]);
-                    return self.reject_next(&format!("a value, or `{close}` for the `{open}` of {line}"));
+                    let line =
+                        FilePosition::START.advance_past_text(&self.text.as_bytes()[..start]);
+                    return self
+                        .reject_next(&format!("a value, or `{close}` for the `{open}` of {line}"));
                 }
                 Some(_) => item(self)?,
             }
@@ -197,7 +229,9 @@ impl<'a> EdnParser<'a> {
 
     fn parse_list(&mut self) -> ParseResult<Vec<Value>> {
         let mut list = Vec::new();
-        self.parse_nested(|parser| parser.parse_items(|parser| parser.parse_value().map(|v| list.push(v))))?;
+        self.parse_nested(|parser| {
+            parser.parse_items(|parser| parser.parse_value().map(|v| list.push(v)))
+        })?;
         Ok(list)
     }
 
@@ -209,7 +243,9 @@ impl<'a> EdnParser<'a> {
         }
         let mut values = list.into_iter();
         let entries = std::iter::from_fn(|| Some((values.next()?, values.next()?))).collect();
-        Map::new(entries).map(Value::Map).or_else(|why| reject_at(at, why))
+        Map::new(entries)
+            .map(Value::Map)
+            .or_else(|why| reject_at(at, why))
     }
 
     fn parse_set(&mut self) -> ParseResult<Value> {
@@ -226,7 +262,10 @@ impl<'a> EdnParser<'a> {
         // The keyword `:a` and the string `"a"` become the same text.
         let is_duplicate = |pair: &&[Value]| pair[0] == pair[1] && !contains_string(&pair[0]);
         if let Some(pair) = list.windows(2).find(is_duplicate) {
-            return reject_at(at, format!("this set contains {} twice", excerpt(&pair[0].to_string())));
+            return reject_at(
+                at,
+                format!("this set contains {} twice", excerpt(&pair[0].to_string())),
+            );
         }
         list.dedup();
         let set = Value::from(list);
@@ -267,7 +306,9 @@ impl<'a> EdnParser<'a> {
 
     fn parse_escape_sequence(&mut self) -> ParseResult<char> {
         let at = self.at - 1;
-        let Some(letter) = self.text[self.at..].chars().next() else { return self.reject_next("an escape") };
+        let Some(letter) = self.text[self.at..].chars().next() else {
+            return self.reject_next("an escape");
+        };
         self.at += letter.len_utf8();
         match letter {
             't' => Ok('\t'),
@@ -277,7 +318,10 @@ impl<'a> EdnParser<'a> {
             'f' => Ok('\u{c}'),
             '\\' | '"' | '\'' => Ok(letter),
             'u' => self.parse_utf16_escape(at),
-            _ => reject_at(at, format!("unknown escape `\\{letter}`: expected one of t r n b f \\ \" u")),
+            _ => reject_at(
+                at,
+                format!("unknown escape `\\{letter}`: expected one of t r n b f \\ \" u"),
+            ),
         }
     }
 
@@ -286,7 +330,8 @@ impl<'a> EdnParser<'a> {
         let mut units = Vec::new();
         loop {
             let digits = self.text.get(self.at..self.at + 4);
-            let digits = digits.filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
+            let digits =
+                digits.filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
             let Some(unit) = digits.and_then(|digits| u16::from_str_radix(digits, 16).ok()) else {
                 return reject_at(start, "expected four hexadecimal digits after `\\u`");
             };
@@ -299,13 +344,18 @@ impl<'a> EdnParser<'a> {
             self.at += 2;
         }
         let c = char::decode_utf16(units).next().and_then(Result::ok);
-        c.map_or_else(|| reject_at(start, "this half of a surrogate pair is not a character"), Ok)
+        c.map_or_else(
+            || reject_at(start, "this half of a surrogate pair is not a character"),
+            Ok,
+        )
     }
 
     fn parse_character(&mut self) -> ParseResult<char> {
         let at = self.at;
         self.at += 1;
-        let Some(first) = self.text[self.at..].chars().next() else { return self.reject_next("a character") };
+        let Some(first) = self.text[self.at..].chars().next() else {
+            return self.reject_next("a character");
+        };
         // An EDN character literal may contain a delimiter, as in `\(`.
         self.at += first.len_utf8();
         self.take_token();
@@ -333,16 +383,24 @@ impl FieldParser for EdnParser<'_> {
 
     fn skip_value(&mut self) -> ParseResult {
         match self.peek()? {
-            Some(b'(' | b'[' | b'{') => self.parse_nested(|parser| parser.parse_items(Self::skip_value)),
+            Some(b'(' | b'[' | b'{') => {
+                self.parse_nested(|parser| parser.parse_items(Self::skip_value))
+            }
             Some(b'"') => self.parse_string().map(drop),
             Some(b'\\') => self.parse_character().map(drop),
             Some(b'#') if self.remaining_bytes().starts_with(b"#{") => {
                 self.at += 1;
                 self.parse_nested(|parser| parser.parse_items(Self::skip_value))
             }
-            Some(b'#') if !self.remaining_bytes().starts_with(b"##") => self.parse_nested(|parser| {
-                if parser.skip_tag() { parser.skip_value() } else { parser.reject_next("a value") }
-            }),
+            Some(b'#') if !self.remaining_bytes().starts_with(b"##") => {
+                self.parse_nested(|parser| {
+                    if parser.skip_tag() {
+                        parser.skip_value()
+                    } else {
+                        parser.reject_next("a value")
+                    }
+                })
+            }
             Some(byte) if !is_delimiter(byte) => {
                 self.take_token();
                 Ok(())
@@ -379,10 +437,15 @@ impl FieldParser for EdnParser<'_> {
 
     fn parse_process(&mut self) -> ParseResult<Option<ProcessId>> {
         let at = self.at;
-        let is_number = matches!(self.remaining_bytes(), [b'-' | b'+', b'0'..=b'9', ..] | [b'0'..=b'9', ..]);
+        let is_number = matches!(
+            self.remaining_bytes(),
+            [b'-' | b'+', b'0'..=b'9', ..] | [b'0'..=b'9', ..]
+        );
         match self.parse_value() {
             Ok(Value::Int(number @ 0..)) => Ok(Some(ProcessId::Number(number as u64))),
-            Ok(Value::Int(number)) => reject_at(at, format!("expected a process, but {number} is negative")),
+            Ok(Value::Int(number)) => {
+                reject_at(at, format!("expected a process, but {number} is negative"))
+            }
             Ok(Value::Nil) => Ok(None),
             Ok(Value::Text(name)) => Ok(Some(ProcessId::parse(&name))),
             Err(error) if is_number => Err(error),
@@ -390,14 +453,20 @@ impl FieldParser for EdnParser<'_> {
             _ => {
                 self.at = at;
                 self.skip_value()?;
-                Ok(Some(ProcessId::Name(excerpt(&self.text[at..self.at]).into())))
+                Ok(Some(ProcessId::Name(
+                    excerpt(&self.text[at..self.at]).into(),
+                )))
             }
         }
     }
 
     fn parse_type(&mut self) -> ParseResult<Kind> {
         let at = self.at;
-        let name = if self.is_next_byte(b'"') { self.parse_string()? } else { self.parse_keyword()?.into() };
+        let name = if self.is_next_byte(b'"') {
+            self.parse_string()?
+        } else {
+            self.parse_keyword()?.into()
+        };
         parse_event_type(&name, at)
     }
 
@@ -418,7 +487,9 @@ impl FieldParser for EdnParser<'_> {
         let at = self.at;
         self.skip_value()?;
         let token = &self.text[at..self.at];
-        Ok(parse_decimal_number(token.strip_suffix(['N', 'M']).unwrap_or(token)))
+        Ok(parse_decimal_number(
+            token.strip_suffix(['N', 'M']).unwrap_or(token),
+        ))
     }
 }
 
@@ -426,7 +497,9 @@ fn contains_string(value: &Value) -> bool {
     match value {
         Value::Text(_) => true,
         Value::List(list) => list.iter().any(contains_string),
-        Value::Map(map) => map.iter().any(|(key, value)| contains_string(key) || contains_string(value)),
+        Value::Map(map) => map
+            .iter()
+            .any(|(key, value)| contains_string(key) || contains_string(value)),
         Value::Nil | Value::Bool(_) | Value::Int(_) => false,
     }
 }
@@ -448,7 +521,13 @@ fn parse_number(at: usize, token: &str) -> ParseResult<Value> {
 
 #[cold]
 fn reject_non_integer_number(at: usize, token: &str) -> ParseResult<Value> {
-    reject_at(at, format!("expected a whole number, but `{}` is not a whole number", excerpt(token)))
+    reject_at(
+        at,
+        format!(
+            "expected a whole number, but `{}` is not a whole number",
+            excerpt(token)
+        ),
+    )
 }
 
 fn is_space(byte: u8) -> bool {
@@ -457,7 +536,11 @@ fn is_space(byte: u8) -> bool {
 
 #[inline]
 fn is_delimiter(byte: u8) -> bool {
-    is_space(byte) || matches!(byte, b'(' | b')' | b'[' | b']' | b'{' | b'}' | b'"' | b';' | b'\\')
+    is_space(byte)
+        || matches!(
+            byte,
+            b'(' | b')' | b'[' | b']' | b'{' | b'}' | b'"' | b';' | b'\\'
+        )
 }
 
 #[cfg(test)]
@@ -466,7 +549,11 @@ mod tests {
     use super::*;
     use crate::base::SimTime;
 
-    fn parse_history_with_format(format: Format, text: &str, independent: bool) -> Result<History, String> {
+    fn parse_history_with_format(
+        format: Format,
+        text: &str,
+        independent: bool,
+    ) -> Result<History, String> {
         let options = ReadOptions { independent };
         read(text.as_bytes(), Some(format), options).map_err(|error| error.to_string())
     }
@@ -488,34 +575,55 @@ mod tests {
     fn events_do_not_depend_on_edn_notation() {
         let maps = [
             "{:process 0, :type :invoke, :f :write, :value 3, :time 7, :index 0}",
-            "{:type :info, :f :start, :process :nemesis, :value {\"n1\" #{1.5 1/2 #object[a.B 0x1 \"c\"]}}}",
+            "{:type :info, :f :start, :process :nemesis, :value {\"n1\" #{1.5 1/2 #object[a.B \
+             0x1 \"c\"]}}}",
             "{:time 8 :value 3 :f :write :type :ok :process 0 :error [:a {:b \"c\"}]}",
         ];
         let stream = parse(&maps.join("\n")).unwrap();
         assert_eq!(stream.events.len(), 2);
         assert_eq!(
-            (stream.file_positions().locate_event(0).line, stream.file_positions().locate_event(1).line),
+            (
+                stream.file_positions().locate_event(0).line,
+                stream.file_positions().locate_event(1).line
+            ),
             (1, 3)
         );
         assert_eq!(stream.events[1].time, Some(SimTime::from_ns(8)));
         for text in [
             format!("[{}]", maps.join("\n")),
             format!("( {} )", maps.join(",\n")),
-            format!("#a.B [#_ {{:a}} {}] ; the end\n", maps.join("\n; [ (\n").replacen('\n', "", 2))
-                .replace("; [ (", ""),
-            maps.map(|map| format!("#jepsen.history.Op{map}")).join("\n"),
-            maps.map(|map| format!("#knossos.op.Op {map}")).join("\n#_ #_ 1 {2 3}"),
+            format!(
+                "#a.B [#_ {{:a}} {}] ; the end\n",
+                maps.join("\n; [ (\n").replacen('\n', "", 2)
+            )
+            .replace("; [ (", ""),
+            maps.map(|map| format!("#jepsen.history.Op{map}"))
+                .join("\n"),
+            maps.map(|map| format!("#knossos.op.Op {map}"))
+                .join("\n#_ #_ 1 {2 3}"),
             format!("\u{feff}{}\r\n", maps.join("\r\n")),
         ] {
-            assert_eq!(parse(&text).map(|history| history.events), Ok(stream.events.clone()), "{text}");
+            assert_eq!(
+                parse(&text).map(|history| history.events),
+                Ok(stream.events.clone()),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn comments_and_discarded_values_are_skipped() {
-        let text = "; zero\n({:process ;one\n 0 #_ :type #_[2 \"]\"] :type :ok, #_#_ :f :cas :f :read :value #_ 1 2 #_3} #_ {})";
+        let text = "; zero\n\
+             ({:process ;one\n 0 #_ :type #_[2 \"]\"] :type :ok, #_#_ :f :cas :f :read :value #_ \
+             1 2 #_3} #_ {})";
         let history = parse(text).unwrap();
-        assert_eq!((&history.events[0].value, history.file_positions().locate_event(0).line), (&2.into(), 2));
+        assert_eq!(
+            (
+                &history.events[0].value,
+                history.file_positions().locate_event(0).line
+            ),
+            (&2.into(), 2)
+        );
     }
 
     #[test]
@@ -533,14 +641,30 @@ mod tests {
             ("-", "-".into()),
             (r#""a\"\\\n\u00e9\ud83d\ude00é""#, "a\"\\\né😀é".into()),
             ("\"two\nlines\"", "two\nlines".into()),
-            (r"[\a \newline \( \u0041 \é]", create_list_value(&["a", "\n", "(", "A", "é"].map(Value::from))),
+            (
+                r"[\a \newline \( \u0041 \é]",
+                create_list_value(&["a", "\n", "(", "A", "é"].map(Value::from)),
+            ),
             (
                 "(1 (2) [])",
-                create_list_value(&[1.into(), create_list_value(&[2.into()]), create_list_value(&[])]),
+                create_list_value(&[
+                    1.into(),
+                    create_list_value(&[2.into()]),
+                    create_list_value(&[]),
+                ]),
             ),
-            ("#{3 1 2}", create_list_value(&[1.into(), 2.into(), 3.into()])),
-            ("{0 10, 1 20}", map(&[(0.into(), 10.into()), (1.into(), 20.into())])),
-            ("{:x {:y nil}}", map(&[("x".into(), map(&[("y".into(), Value::Nil)]))])),
+            (
+                "#{3 1 2}",
+                create_list_value(&[1.into(), 2.into(), 3.into()]),
+            ),
+            (
+                "{0 10, 1 20}",
+                map(&[(0.into(), 10.into()), (1.into(), 20.into())]),
+            ),
+            (
+                "{:x {:y nil}}",
+                map(&[("x".into(), map(&[("y".into(), Value::Nil)]))]),
+            ),
             (
                 "[[:r :x nil] [:append 1 2]]",
                 create_list_value(&[
@@ -559,25 +683,46 @@ mod tests {
     #[test]
     fn invalid_value_error_contains_line_and_column() {
         let cases = [
-            ("1.5", "line 1, column 39: expected a whole number, but `1.5` is not a whole number"),
+            (
+                "1.5",
+                "line 1, column 39: expected a whole number, but `1.5` is not a whole number",
+            ),
             ("1/2", "`1/2` is not a whole number"),
             ("0x1f", "`0x1f` is not a whole number"),
             ("##NaN", "`##NaN` is not a whole number"),
             ("007", "expected a whole number, found `007`"),
-            ("9223372036854775808", "`9223372036854775808` does not fit into 64 bits"),
-            ("[1 2", "expected a value, or `]` for the `[` of line 1, column 39, found `}`"),
-            ("[1 2)", "column 43: expected a value, or `]` for the `[` of line 1, column 39, found `)`"),
+            (
+                "9223372036854775808",
+                "`9223372036854775808` does not fit into 64 bits",
+            ),
+            (
+                "[1 2",
+                "expected a value, or `]` for the `[` of line 1, column 39, found `}`",
+            ),
+            (
+                "[1 2)",
+                "column 43: expected a value, or `]` for the `[` of line 1, column 39, found `)`",
+            ),
             ("]", "column 39: expected the value of `:value`, found `]`"),
-            ("\"a", "column 39: this string is not terminated: expected `\"`"),
+            (
+                "\"a",
+                "column 39: this string is not terminated: expected `\"`",
+            ),
             (r#""\q""#, "column 40: unknown escape `\\q`"),
-            (r#""\ud800""#, "column 40: this half of a surrogate pair is not a character"),
+            (
+                r#""\ud800""#,
+                "column 40: this half of a surrogate pair is not a character",
+            ),
             (r#""\udc00\ud800""#, "this half of a surrogate pair"),
             (r#""\u12""#, "expected four hexadecimal digits"),
             (r"\abc", "unknown character `\\abc`"),
             (":", "expected a name after the `:` of a keyword"),
             ("{1}", "column 39: this map has a key without a value"),
             ("{1 2 1 3}", "column 39: the key 1 occurs twice"),
-            ("{{} 1}", "the key {} contains a map, which is not allowed in a key"),
+            (
+                "{{} 1}",
+                "the key {} contains a map, which is not allowed in a key",
+            ),
             ("#{1 2 1}", "column 39: this set contains 1 twice"),
             ("#\"a\"", "expected a set `#{…}` or a tag, found `\"`"),
             ("#", "expected a set `#{…}` or a tag, found `}`"),
@@ -594,12 +739,20 @@ mod tests {
     fn deep_nesting_is_rejected_without_stack_overflow() {
         for bomb in ["[", "{", "(", "#{", "#_", "#a ", "{[", "#_[", "{:a "] {
             let bomb = bomb.repeat(1 << 17);
-            for text in
-                [bomb.clone(), format!("{{:process 0 :value {bomb}"), format!("{{:process :x :value {bomb}")]
-            {
+            for text in [
+                bomb.clone(),
+                format!("{{:process 0 :value {bomb}"),
+                format!("{{:process :x :value {bomb}"),
+            ] {
                 assert!(parse(&text).is_err(), "{}", &text[..40]);
             }
-            assert!(parse_value(&bomb).unwrap_err().contains("nested deeper than 64"), "{}", &bomb[..4]);
+            assert!(
+                parse_value(&bomb)
+                    .unwrap_err()
+                    .contains("nested deeper than 64"),
+                "{}",
+                &bomb[..4]
+            );
         }
         let deep = |depth: usize| parse_value(&("[".repeat(depth) + &"]".repeat(depth)));
         assert!(deep(DEPTH_MAX).is_ok() && deep(DEPTH_MAX + 1).is_err());
@@ -611,11 +764,21 @@ mod tests {
         let cases = [
             (
                 format!("[{ok}\n"),
-                "line 2, column 1: expected a value, or `]` for the `[` of line 1, column 1, found the end of the file",
+                "line 2, column 1: expected a value, or `]` for the `[` of line 1, column 1, \
+                 found the end of the file",
             ),
-            (format!("[{ok}]\n]"), "line 2, column 1: expected the end of the file, found `]`"),
-            (format!("[{ok} 5]"), "column 45: expected an operation `{:type …}`, found `5`"),
-            (format!("{ok} ["), "column 44: expected an operation `{:type …}`, found `[`"),
+            (
+                format!("[{ok}]\n]"),
+                "line 2, column 1: expected the end of the file, found `]`",
+            ),
+            (
+                format!("[{ok} 5]"),
+                "column 45: expected an operation `{:type …}`, found `5`",
+            ),
+            (
+                format!("{ok} ["),
+                "column 44: expected an operation `{:type …}`, found `[`",
+            ),
             (format!("[[{ok}]]"), "column 2: expected an operation"),
             ("#a".into(), "column 3: expected an operation"),
             (
@@ -624,19 +787,41 @@ mod tests {
             ),
             (
                 "{:process 0 :type :okk :f :read}".into(),
-                "column 19: unknown type `okk`: expected invoke, ok, fail or info; did you mean `ok`?",
+                "column 19: unknown type `okk`: expected invoke, ok, fail or info; did you mean \
+                 `ok`?",
             ),
-            ("{:type :okk :f :read :process 0}".into(), "column 8: unknown type `okk`"),
-            ("{:process 0 :type ok}".into(), "column 19: expected a keyword such as `:read`, found `o`"),
+            (
+                "{:type :okk :f :read :process 0}".into(),
+                "column 8: unknown type `okk`",
+            ),
+            (
+                "{:process 0 :type ok}".into(),
+                "column 19: expected a keyword such as `:read`, found `o`",
+            ),
             (
                 "{:process 0 :type :ok :f [1]}".into(),
                 "column 26: expected a function such as `:read`, found `[`",
             ),
-            ("{:process 0 :process 1}".into(), "column 13: `process` occurs twice"),
-            ("{:process -1}".into(), "column 11: expected a process, but -1 is negative"),
-            ("{:process 1.5}".into(), "column 11: expected a whole number, but `1.5` is not a whole number"),
-            ("{:process 99999999999999999999}".into(), "does not fit into 64 bits"),
-            ("{:process 0 :f :read}".into(), "column 1: this event has no `type`"),
+            (
+                "{:process 0 :process 1}".into(),
+                "column 13: `process` occurs twice",
+            ),
+            (
+                "{:process -1}".into(),
+                "column 11: expected a process, but -1 is negative",
+            ),
+            (
+                "{:process 1.5}".into(),
+                "column 11: expected a whole number, but `1.5` is not a whole number",
+            ),
+            (
+                "{:process 99999999999999999999}".into(),
+                "does not fit into 64 bits",
+            ),
+            (
+                "{:process 0 :f :read}".into(),
+                "column 1: this event has no `type`",
+            ),
             (
                 format!("{ok}\n{{:type :ok :f :read}}"),
                 "line 2, column 1: this event has no `process`, but other events have one",
@@ -656,16 +841,23 @@ mod tests {
     fn porcupine_events_need_a_key() {
         let text = "{:process 0, :type :invoke, :f :put, :key \"x\", :value \"y\"}\n";
         let history = parse_history_with_format(Format::Porcupine, text, false).unwrap();
-        assert_eq!((&history.events[0].key, &history.events[0].f), (&Some("x".into()), &Function::Put));
-        let error =
-            parse_history_with_format(Format::Porcupine, "\n{:process 0 :type :invoke :f :get}", false)
-                .unwrap_err();
+        assert_eq!(
+            (&history.events[0].key, &history.events[0].f),
+            (&Some("x".into()), &Function::Put)
+        );
+        let error = parse_history_with_format(
+            Format::Porcupine,
+            "\n{:process 0 :type :invoke :f :get}",
+            false,
+        )
+        .unwrap_err();
         assert_eq!(error, "line 2, column 1: this event has no `key`");
     }
 
     #[test]
     fn independent_option_splits_keys_from_values() {
-        let text = "{:process 0 :type :invoke :f :cas :value [:k [1 2]]} {:process 0 :type :ok :f :cas :value [:k [1 2]]}";
+        let text = "{:process 0 :type :invoke :f :cas :value [:k [1 2]]} {:process 0 :type :ok \
+             :f :cas :value [:k [1 2]]}";
         let history = parse_history_with_format(Format::Edn, text, true).unwrap();
         assert_eq!(history.events[1].key, Some("k".into()));
         assert_eq!(history.events[1].value, Value::new_pair(1.into(), 2.into()));
@@ -676,9 +868,13 @@ mod tests {
     fn file_may_omit_all_processes_and_functions() {
         let history = parse("{:process 0 :type :invoke :value [[:r 1 nil]]}").unwrap();
         assert_eq!(history.events[0].f, Function::Txn);
-        let history =
-            parse("#jepsen.history.Op{:index 0, :time -1, :type :invoke, :process nil, :f nil, :value 1}")
-                .unwrap();
-        assert_eq!((history.events[0].process, history.events[0].time), (0, None));
+        let history = parse(
+            "#jepsen.history.Op{:index 0, :time -1, :type :invoke, :process nil, :f nil, :value 1}",
+        )
+        .unwrap();
+        assert_eq!(
+            (history.events[0].process, history.events[0].time),
+            (0, None)
+        );
     }
 }

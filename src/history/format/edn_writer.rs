@@ -1,11 +1,14 @@
 //! Writes EDN for Jepsen and other checkers. Each event is a map.
 //!
-//! [`write_edn`] preserves the history. [`write_edn_for_checkers`] adapts events to Knossos and Porcupine:
-//! * A `fail` or an `info` repeats the value of its invocation. Knossos rejects a `fail` if its `invoke`
-//!   event has another value.
-//! * An `ok` repeats the argument of its invocation. Knossos reads the argument from the `ok` event.
+//! [`write_edn`] preserves the history. [`write_edn_for_checkers`] adapts events to Knossos and
+//! Porcupine:
+//! * A `fail` or an `info` repeats the value of its invocation. Knossos rejects a `fail` if its
+//!   `invoke` event has another value.
+//! * An `ok` repeats the argument of its invocation. Knossos reads the argument from the `ok`
+//!   event.
 //! * A completion repeats the key of its invocation. Porcupine needs a key in each event.
-//! * After an `info`, a client continues as a new process. Knossos treats a process as busy after an `info`.
+//! * After an `info`, a client continues as a new process. Knossos treats a process as busy after
+//!   an `info`.
 //! * A read of a set returns `#{1 2}`, not the list `[1 2]`.
 
 use std::collections::BTreeSet;
@@ -19,15 +22,30 @@ use crate::history::value::{write_items, write_quoted_string};
 use crate::history::{Event, Function, History, Kind, Value};
 
 pub fn write_edn(history: &History, out: &mut impl io::Write) -> io::Result<()> {
-    let writer = EventWriter { notation: &history.notation, reads_are_sets: false };
-    write_event_lines(&history.events, out, |event, line| writer.write_event(event, None, line))
+    let writer = EventWriter {
+        notation: &history.notation,
+        reads_are_sets: false,
+    };
+    write_event_lines(&history.events, out, |event, line| {
+        writer.write_event(event, None, line)
+    })
 }
 
 /// Adapts the events to Knossos and Porcupine without an effect on the verdict.
-pub(crate) fn write_edn_for_checkers(history: &History, out: &mut impl io::Write) -> io::Result<()> {
-    // Only sets and counters support both `add` and `read`. A read of a counter never returns a list.
-    let reads_are_sets = history.events.iter().all(|event| matches!(event.f, Function::Add | Function::Read));
-    let writer = EventWriter { notation: &history.notation, reads_are_sets };
+pub(crate) fn write_edn_for_checkers(
+    history: &History,
+    out: &mut impl io::Write,
+) -> io::Result<()> {
+    // Only sets and counters support both `add` and `read`. A read of a counter never returns a
+    // list.
+    let reads_are_sets = history
+        .events
+        .iter()
+        .all(|event| matches!(event.f, Function::Add | Function::Read));
+    let writer = EventWriter {
+        notation: &history.notation,
+        reads_are_sets,
+    };
     let used: BTreeSet<u64> = history.events.iter().map(|event| event.process).collect();
     let mut unused = (0_u64..).filter(|number| !used.contains(number));
     let mut renumbered: HashTable<u64, u64> = HashTable::new();
@@ -39,7 +57,10 @@ pub(crate) fn write_edn_for_checkers(history: &History, out: &mut impl io::Write
         let mut error = None;
         if event.kind == Kind::Invoke {
             if crashed.remove(&event.process).is_some() {
-                renumbered.insert(event.process, unused.next().expect("some process number is unused"));
+                renumbered.insert(
+                    event.process,
+                    unused.next().expect("some process number is unused"),
+                );
             }
             open.insert(event.process, event);
         } else if let Some(invocation) = open.remove(&event.process) {
@@ -47,13 +68,17 @@ pub(crate) fn write_edn_for_checkers(history: &History, out: &mut impl io::Write
             let has_argument = event.f == Function::Cas || event.f.is_write();
             if (event.kind != Kind::Ok || has_argument) && event.value != invocation.value {
                 adapted.value = invocation.value.clone();
-                error = Some(&event.value).filter(|value| event.kind != Kind::Ok && !value.is_nil());
+                error =
+                    Some(&event.value).filter(|value| event.kind != Kind::Ok && !value.is_nil());
             }
         }
         if event.kind == Kind::Info {
             crashed.insert(event.process, ());
         }
-        adapted.process = renumbered.get(&event.process).copied().unwrap_or(event.process);
+        adapted.process = renumbered
+            .get(&event.process)
+            .copied()
+            .unwrap_or(event.process);
         writer.write_event(&adapted, error, line)
     })
 }
@@ -69,7 +94,12 @@ struct EventWriter<'h> {
 
 impl EventWriter<'_> {
     fn write_event(&self, event: &Event, error: Option<&Value>, line: &mut String) -> fmt::Result {
-        write!(line, "{{:process {}, :type :{}, :f ", event.process, event.kind.name())?;
+        write!(
+            line,
+            "{{:process {}, :type :{}, :f ",
+            event.process,
+            event.kind.name()
+        )?;
         write_keyword_or_string(event.f.name(), line)?;
         if let Some(key) = &event.key {
             line.push_str(", :key ");
@@ -87,16 +117,32 @@ impl EventWriter<'_> {
         line.write_char('}')
     }
 
-    fn write_argument_or_result(&self, f: &Function, value: &Value, line: &mut String) -> fmt::Result {
+    fn write_argument_or_result(
+        &self,
+        f: &Function,
+        value: &Value,
+        line: &mut String,
+    ) -> fmt::Result {
         let write_value = |value: &Value, line: &mut String| self.write_value(value, line);
         match (f, value) {
-            (Function::Txn, Value::List(steps)) => write_items(steps.iter(), LIST, line, |step, line| {
-                let Value::List(parts) = step else { return self.write_value(step, line) };
-                write_items(parts.iter().enumerate(), LIST, line, |(position, part), line| match part {
-                    Value::Text(name) if position == 0 => write_keyword_or_string(name, line),
-                    part => self.write_value(part, line),
+            (Function::Txn, Value::List(steps)) => {
+                write_items(steps.iter(), LIST, line, |step, line| {
+                    let Value::List(parts) = step else {
+                        return self.write_value(step, line);
+                    };
+                    write_items(
+                        parts.iter().enumerate(),
+                        LIST,
+                        line,
+                        |(position, part), line| match part {
+                            Value::Text(name) if position == 0 => {
+                                write_keyword_or_string(name, line)
+                            }
+                            part => self.write_value(part, line),
+                        },
+                    )
                 })
-            }),
+            }
             (Function::Cas | Function::Drain, Value::List(list)) => {
                 write_items(list.iter(), LIST, line, write_value)
             }
@@ -115,17 +161,27 @@ impl EventWriter<'_> {
             Value::Nil => line.write_str("nil"),
             Value::Bool(truth) => write!(line, "{truth}"),
             Value::Int(number) => write!(line, "{number}"),
-            Value::Text(text) if self.notation.keywords.contains(text) => write_keyword_or_string(text, line),
+            Value::Text(text) if self.notation.keywords.contains(text) => {
+                write_keyword_or_string(text, line)
+            }
             Value::Text(text) => write_quoted_string(text, line),
             Value::List(list) => {
-                let brackets = if self.notation.sets.contains(value) { SET } else { LIST };
-                write_items(list.iter(), brackets, line, |value, line| self.write_value(value, line))
+                let brackets = if self.notation.sets.contains(value) {
+                    SET
+                } else {
+                    LIST
+                };
+                write_items(list.iter(), brackets, line, |value, line| {
+                    self.write_value(value, line)
+                })
             }
-            Value::Map(map) => write_items(map.iter(), ["{", " ", "}"], line, |(key, value), line| {
-                self.write_value(key, line)?;
-                line.push(' ');
-                self.write_value(value, line)
-            }),
+            Value::Map(map) => {
+                write_items(map.iter(), ["{", " ", "}"], line, |(key, value), line| {
+                    self.write_value(key, line)?;
+                    line.push(' ');
+                    self.write_value(value, line)
+                })
+            }
         }
     }
 }
@@ -133,8 +189,13 @@ impl EventWriter<'_> {
 /// A name with special characters becomes a string instead of a keyword.
 fn write_keyword_or_string(name: &str, line: &mut String) -> fmt::Result {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_*+!?<>=.".contains(&byte);
-    let is_keyword = name.bytes().all(is_allowed) && name.starts_with(|c: char| c.is_ascii_alphabetic());
-    if is_keyword { write!(line, ":{name}") } else { write_quoted_string(name, line) }
+    let is_keyword =
+        name.bytes().all(is_allowed) && name.starts_with(|c: char| c.is_ascii_alphabetic());
+    if is_keyword {
+        write!(line, ":{name}")
+    } else {
+        write_quoted_string(name, line)
+    }
 }
 
 #[cfg(test)]
@@ -150,13 +211,21 @@ mod tests {
         let mut written = Vec::new();
         write_edn_for_checkers(&parse_test_history(text), &mut written).unwrap();
         let written = String::from_utf8(written).unwrap();
-        let value = |line: &str| line.split_once(":value ").unwrap().1.strip_suffix('}').unwrap().to_owned();
+        let value = |line: &str| {
+            line.split_once(":value ")
+                .unwrap()
+                .1
+                .strip_suffix('}')
+                .unwrap()
+                .to_owned()
+        };
         written.lines().map(value).collect()
     }
 
     #[test]
     fn edn_writer_restores_keywords_and_sets() {
-        let event = |value: &str| format!("{{:process 0, :type :invoke, :f :write, :value {value}}}\n");
+        let event =
+            |value: &str| format!("{{:process 0, :type :invoke, :f :write, :value {value}}}\n");
         for [source, expected] in [
             [":x", ":x"],
             ["\"x\"", "\"x\""],
@@ -175,9 +244,17 @@ mod tests {
     #[test]
     fn reads_of_a_set_are_written_as_edn_sets() {
         let read = r#"{"process":0,"type":"ok","f":"read","value":[2,1,2]}"#;
-        let with = |f| format!(r#"{{"process":1,"type":"invoke","f":"{f}","value":[1,2]}}{}{read}"#, '\n');
+        let with = |f| {
+            format!(
+                r#"{{"process":1,"type":"invoke","f":"{f}","value":[1,2]}}{}{read}"#,
+                '\n'
+            )
+        };
         assert_eq!(write_values_for_knossos(&with("add")), ["[1 2]", "#{1 2}"]);
-        assert_eq!(write_values_for_knossos(&with("write")), ["[1 2]", "[2 1 2]"]);
+        assert_eq!(
+            write_values_for_knossos(&with("write")),
+            ["[1 2]", "[2 1 2]"]
+        );
     }
 
     #[test]
@@ -190,28 +267,53 @@ mod tests {
             {:process 0, :type :info, :f :read, :value \"timeout\"}\n";
         assert_eq!(
             write_values_for_knossos(text),
-            ["[1 2]", "[1 2], :error :no-leader", "3", "3", "nil", "nil, :error \"timeout\""]
+            [
+                "[1 2]",
+                "[1 2], :error :no-leader",
+                "3",
+                "3",
+                "nil",
+                "nil, :error \"timeout\""
+            ]
         );
     }
 
     #[test]
     fn client_gets_a_new_process_after_an_info_event() {
-        let event =
-            |process: u64, kind| format!("{{:process {process}, :type :{kind}, :f :read, :value nil}}\n");
-        let source = [(0, "invoke"), (0, "info"), (1, "invoke"), (0, "invoke"), (0, "ok"), (0, "invoke")];
-        let expected = [(0, "invoke"), (0, "info"), (1, "invoke"), (2, "invoke"), (2, "ok"), (2, "invoke")];
+        let event = |process: u64, kind| {
+            format!("{{:process {process}, :type :{kind}, :f :read, :value nil}}\n")
+        };
+        let source = [
+            (0, "invoke"),
+            (0, "info"),
+            (1, "invoke"),
+            (0, "invoke"),
+            (0, "ok"),
+            (0, "invoke"),
+        ];
+        let expected = [
+            (0, "invoke"),
+            (0, "info"),
+            (1, "invoke"),
+            (2, "invoke"),
+            (2, "ok"),
+            (2, "invoke"),
+        ];
         let mut written = Vec::new();
         let source = source.map(|(process, kind)| event(process, kind)).concat();
         write_edn_for_checkers(&parse_test_history(&source), &mut written).unwrap();
         assert_eq!(
             String::from_utf8(written).unwrap(),
-            expected.map(|(process, kind)| event(process, kind)).concat()
+            expected
+                .map(|(process, kind)| event(process, kind))
+                .concat()
         );
     }
 
     #[test]
     fn events_are_written_as_in_jepsen() {
-        let line = "{:process 0, :type :invoke, :f :txn, :key \"x\", :value [[:r \"y\" nil] [:append 1 {\"a\" [true \"\\n\"]}]], :time 12000}\n";
+        let line = "{:process 0, :type :invoke, :f :txn, :key \"x\", :value [[:r \"y\" nil] \
+             [:append 1 {\"a\" [true \"\\n\"]}]], :time 12000}\n";
         let mut written = Vec::new();
         write_edn(&parse_test_history(line), &mut written).unwrap();
         assert_eq!(String::from_utf8(written).unwrap(), line);

@@ -1,7 +1,7 @@
 //! Parses the fields of one event, in any history format.
 //!
-//! Only errors in events of clients are reported. [`ParsedEvent`] stores errors until the end of an event,
-//! because the process may be the last field.
+//! Only errors in events of clients are reported. [`ParsedEvent`] stores errors until the end of an
+//! event, because the process may be the last field.
 
 use crate::base::SimTime;
 use crate::history::place::{ParseError, ParseResult, excerpt, reject_at, suggest_similar_name};
@@ -23,19 +23,29 @@ pub(super) enum Field {
 
 impl Field {
     pub(super) fn name(self) -> &'static str {
-        static NAMES: [&str; 9] = ["process", "type", "f", "key", "value", "time", "index", "final?", ""];
+        static NAMES: [&str; 9] = [
+            "process", "type", "f", "key", "value", "time", "index", "final?", "",
+        ];
         NAMES[self as usize]
     }
 
     pub(super) fn parse(name: &str) -> Field {
         use Field::{F, Final, Index, Key, Process, Time, Type, Value};
         let known = [Process, Type, F, Key, Value, Time, Index, Final];
-        known.into_iter().find(|field| field.name() == name).unwrap_or(Field::Other)
+        known
+            .into_iter()
+            .find(|field| field.name() == name)
+            .unwrap_or(Field::Other)
     }
 
-    /// Returns the bit that marks a field as read, or 0 for fields that an event may contain several times.
+    /// Returns the bit that marks a field as read, or 0 for fields that an event may contain
+    /// several times.
     const fn presence_bit(self) -> u8 {
-        if matches!(self, Field::Index | Field::Final | Field::Other) { 0 } else { 1 << self as u8 }
+        if matches!(self, Field::Index | Field::Final | Field::Other) {
+            0
+        } else {
+            1 << self as u8
+        }
     }
 
     pub(super) fn describe_missing_field(self) -> String {
@@ -44,7 +54,8 @@ impl Field {
 }
 
 pub(super) trait FieldParser {
-    /// Returns the offset of the next token. The caller can change this offset to parse a token again.
+    /// Returns the offset of the next token. The caller can change this offset to parse a token
+    /// again.
     fn position(&mut self) -> &mut usize;
     fn skip_value(&mut self) -> ParseResult;
     fn parse_value(&mut self) -> ParseResult<Value>;
@@ -66,21 +77,36 @@ pub(super) enum ProcessId {
 impl ProcessId {
     /// A name such as `"7"` becomes the process number 7.
     pub(super) fn parse(name: &str) -> ProcessId {
-        let number = name.parse().ok().filter(|&number: &u64| number < 1 << 63 && number.to_string() == name);
+        let number = name
+            .parse()
+            .ok()
+            .filter(|&number: &u64| number < 1 << 63 && number.to_string() == name);
         number.map_or_else(|| ProcessId::Name(name.into()), ProcessId::Number)
     }
 }
 
-/// Returns the integer part and the fraction (in billionths) of a number, or `None` for a negative number.
+/// Returns the integer part and the fraction (in billionths) of a number, or `None` for a negative
+/// number.
 pub(super) fn parse_decimal_number(token: &str) -> Option<(u64, u32)> {
-    let has_digits = |(_, fraction): &(&str, &str)| fraction.bytes().all(|byte| byte.is_ascii_digit());
+    let has_digits =
+        |(_, fraction): &(&str, &str)| fraction.bytes().all(|byte| byte.is_ascii_digit());
     if let Some((whole, fraction)) = token.split_once('.').filter(has_digits) {
-        let nine: String = fraction.chars().chain("000000000".chars()).take(9).collect();
+        let nine: String = fraction
+            .chars()
+            .chain("000000000".chars())
+            .take(9)
+            .collect();
         return Some((whole.parse().ok()?, nine.parse().ok()?));
     }
     // Only the float parser accepts an exponent, as in `1e9`.
-    let number = token.parse::<f64>().ok().filter(|number| (0.0..1e19).contains(number))?;
-    Some((token.parse().unwrap_or(number as u64), (number.fract() * 1e9) as u32))
+    let number = token
+        .parse::<f64>()
+        .ok()
+        .filter(|number| (0.0..1e19).contains(number))?;
+    Some((
+        token.parse().unwrap_or(number as u64),
+        (number.fract() * 1e9) as u32,
+    ))
 }
 
 pub(super) struct ParsedEvent {
@@ -126,20 +152,29 @@ impl ParsedEvent {
     }
 
     #[inline]
-    pub(super) fn read(&mut self, field: Field, at: usize, parser: &mut impl FieldParser) -> ParseResult {
+    pub(super) fn read(
+        &mut self,
+        field: Field,
+        at: usize,
+        parser: &mut impl FieldParser,
+    ) -> ParseResult {
         if self.given & field.presence_bit() != 0 {
             return reject_at(at, format!("`{}` occurs twice", field.name()));
         }
         self.given |= field.presence_bit();
         let start = *parser.position();
         let parsed = match field {
-            Field::Process => parser.parse_process().map(|process| self.set_process(process)),
+            Field::Process => parser
+                .parse_process()
+                .map(|process| self.set_process(process)),
             Field::Type => parser.parse_type().map(|kind| self.event.kind = kind),
             Field::F => parser.parse_function().map(|f| {
                 self.has_f = f.is_some();
                 self.event.f = f.unwrap_or(Function::Txn);
             }),
-            Field::Key => parser.parse_value().map(|key| self.event.key = (!key.is_nil()).then_some(key)),
+            Field::Key => parser
+                .parse_value()
+                .map(|key| self.event.key = (!key.is_nil()).then_some(key)),
             Field::Value => parser.parse_value().map(|value| self.event.value = value),
             Field::Time => parser.parse_number().map(|time| {
                 self.event.time = time.map(|(whole, _)| SimTime::from_ns(whole));
@@ -148,7 +183,9 @@ impl ParsedEvent {
             Field::Index => parser.parse_number().map(|number| {
                 self.jepsen_index = number.and_then(|(whole, _)| u32::try_from(whole).ok());
             }),
-            Field::Final => parser.parse_value().map(|mark| self.is_final = mark == Value::Bool(true)),
+            Field::Final => parser
+                .parse_value()
+                .map(|mark| self.is_final = mark == Value::Bool(true)),
             Field::Other => parser.skip_value(),
         };
         parsed.or_else(|error| self.skip_invalid_field(error, field, start, parser))
@@ -198,7 +235,8 @@ impl ParsedEvent {
     #[inline]
     pub(super) fn validate_event(mut self) -> ParseResult<Self> {
         if self.given & Field::Type.presence_bit() == 0 {
-            self.errors.push((Field::Type, self.create_missing_field_error(Field::Type)));
+            self.errors
+                .push((Field::Type, self.create_missing_field_error(Field::Type)));
         }
         match self.first_error_to_report() {
             Some(error) if self.process_name.is_none() => Err(error),
@@ -212,20 +250,27 @@ impl ParsedEvent {
 
     /// A nemesis may log an `info` event with any function, so `info` does not identify a client.
     pub(super) fn is_known_client_event(&self) -> bool {
-        let is_known = !matches!(self.event.f, Function::Other(_)) && !self.has_field_error(Field::F);
+        let is_known =
+            !matches!(self.event.f, Function::Other(_)) && !self.has_field_error(Field::F);
         self.event.kind != Kind::Info && !self.has_field_error(Field::Type) && is_known
     }
 
     /// Ignores an invalid value of a `fail` or `info` event, which is often an error message.
     pub(super) fn first_error_to_report(&self) -> Option<Box<ParseError>> {
         let value_matters = matches!(self.event.kind, Kind::Invoke | Kind::Ok);
-        let relevant = self.errors.iter().find(|(field, _)| *field != Field::Value || value_matters);
+        let relevant = self
+            .errors
+            .iter()
+            .find(|(field, _)| *field != Field::Value || value_matters);
         relevant.map(|(_, error)| error.clone())
     }
 
     #[cold]
     pub(super) fn create_missing_field_error(&self, field: Field) -> Box<ParseError> {
-        Box::new(ParseError { offset: self.start, message: field.describe_missing_field() })
+        Box::new(ParseError {
+            offset: self.start,
+            message: field.describe_missing_field(),
+        })
     }
 }
 
@@ -233,7 +278,10 @@ pub(super) fn parse_event_type(name: &str, start: usize) -> ParseResult<Kind> {
     let Some(kind) = Kind::from_name(name) else {
         let found = excerpt(name);
         let hint = suggest_similar_name(&found, &Kind::NAMES);
-        return reject_at(start, format!("unknown type `{found}`: expected invoke, ok, fail or info{hint}"));
+        return reject_at(
+            start,
+            format!("unknown type `{found}`: expected invoke, ok, fail or info{hint}"),
+        );
     };
     Ok(kind)
 }

@@ -5,7 +5,8 @@
 //! INFO  jepsen.util - 0    :info      :cas    :timed-out
 //! ```
 //!
-//! Tabs or spaces separate the columns. A failed operation logs an error message in place of its value.
+//! Tabs or spaces separate the columns. A failed operation logs an error message in place of its
+//! value.
 
 use super::builder::HistoryBuilder;
 use super::edn::EdnParser;
@@ -22,13 +23,17 @@ pub(super) fn read(text: &str) -> Result<History, HistoryError> {
         if let Some(logged) = find_logged_operation(content) {
             has_operations = true;
             parser.text = &text[..start + content.len()];
-            let is_named = !logged.process.trim_start_matches(':').is_empty() && !is_number(logged.process);
+            let is_named =
+                !logged.process.trim_start_matches(':').is_empty() && !is_number(logged.process);
             let parsed = match parse_event(&mut parser, start, &logged) {
                 Err(error) if is_named => create_invalid_event(logged.process, error),
                 parsed => parsed,
             };
             let parsed = parsed.map_err(|error| error.into_history_error(text))?;
-            let place = FilePosition { line: index + 1, column: parsed.start - start + 1 };
+            let place = FilePosition {
+                line: index + 1,
+                column: parsed.start - start + 1,
+            };
             builder.push(text, place, parsed);
         }
         start += line.len();
@@ -36,9 +41,16 @@ pub(super) fn read(text: &str) -> Result<History, HistoryError> {
     if !has_operations && !text.trim().is_empty() {
         let offset = text.len() - text.trim_start().len();
         let message = "no line contains an operation: expected lines such as `0 :invoke :read nil`";
-        return Err(ParseError { offset, message: message.to_owned() }.into_history_error(text));
+        return Err(ParseError {
+            offset,
+            message: message.to_owned(),
+        }
+        .into_history_error(text));
     }
-    Ok(History { notation: parser.notation, ..builder.finish()? })
+    Ok(History {
+        notation: parser.notation,
+        ..builder.finish()?
+    })
 }
 
 struct OperationLogLine<'a> {
@@ -57,13 +69,21 @@ fn find_logged_operation(line: &str) -> Option<OperationLogLine<'_>> {
         if let Some(kind) = word.strip_prefix(':') {
             let (process_start, process) = before.unwrap_or((start, ""));
             let is_known = Kind::from_name(kind).is_some();
-            let name = process.strip_prefix(':').unwrap_or(process).trim_matches('"');
-            let is_name = !name.is_empty() && !name.contains(['{', '}', '[', ']', '(', ')', '"', ',']);
+            let name = process
+                .strip_prefix(':')
+                .unwrap_or(process)
+                .trim_matches('"');
+            let is_name =
+                !name.is_empty() && !name.contains(['{', '}', '[', ']', '(', ')', '"', ',']);
             let is_logged = has_logger || line[..start].ends_with('\t');
             let is_certain = is_logged && (is_number(process) || is_known && process.is_empty());
             let precedes_function = || line[end.min(line.len())..].trim_start().starts_with(':');
             if is_certain || is_known && is_name && precedes_function() {
-                return Some(OperationLogLine { process, process_start, kind_start: start });
+                return Some(OperationLogLine {
+                    process,
+                    process_start,
+                    kind_start: start,
+                });
             }
         }
         if !word.is_empty() {
@@ -75,19 +95,39 @@ fn find_logged_operation(line: &str) -> Option<OperationLogLine<'_>> {
 
 fn is_number(word: &str) -> bool {
     let digits = word.strip_prefix('-').unwrap_or(word);
-    digits.starts_with(char::is_numeric) && digits.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')
+    digits.starts_with(char::is_numeric)
+        && digits
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || byte == b'.')
 }
 
 pub(super) fn is_operation_log_line(line: &str) -> bool {
-    find_logged_operation(line).is_some_and(|OperationLogLine { process, kind_start, .. }| {
-        let mut words = line[kind_start + 1..].split_whitespace();
-        let has_kind = words.next().is_some_and(|kind| Kind::from_name(kind).is_some());
-        let has_client = process.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
-        has_kind && words.next().is_some_and(|f| f.starts_with(':')) && has_client && !process.is_empty()
-    })
+    find_logged_operation(line).is_some_and(
+        |OperationLogLine {
+             process,
+             kind_start,
+             ..
+         }| {
+            let mut words = line[kind_start + 1..].split_whitespace();
+            let has_kind = words
+                .next()
+                .is_some_and(|kind| Kind::from_name(kind).is_some());
+            let has_client = process
+                .chars()
+                .all(|c| c.is_alphanumeric() || "-_.".contains(c));
+            has_kind
+                && words.next().is_some_and(|f| f.starts_with(':'))
+                && has_client
+                && !process.is_empty()
+        },
+    )
 }
 
-fn parse_event(parser: &mut EdnParser, offset: usize, line: &OperationLogLine) -> ParseResult<ParsedEvent> {
+fn parse_event(
+    parser: &mut EdnParser,
+    offset: usize,
+    line: &OperationLogLine,
+) -> ParseResult<ParsedEvent> {
     let start = offset + line.process_start;
     parser.at = start;
     if line.process.is_empty() {
@@ -96,18 +136,31 @@ fn parse_event(parser: &mut EdnParser, offset: usize, line: &OperationLogLine) -
     let mut parsed = ParsedEvent::new(start);
     parsed.read(Field::Process, start, parser)?;
     parser.at = offset + line.kind_start;
-    for (field, name) in [(Field::Type, "type"), (Field::F, "function"), (Field::Value, "value")] {
+    for (field, name) in [
+        (Field::Type, "type"),
+        (Field::F, "function"),
+        (Field::Value, "value"),
+    ] {
         if parser.peek()?.is_none() {
             let missing = parser.reject_next(&format!("the {name} of the operation"));
-            return missing.map_err(|error| parsed.errors.first().map_or(error, |(_, first)| first.clone()));
+            return missing.map_err(|error| {
+                parsed
+                    .errors
+                    .first()
+                    .map_or(error, |(_, first)| first.clone())
+            });
         }
         parsed.read(field, *parser.position(), parser)?;
         let end = *parser.position();
         if end < parser.text.len() && !parser.text[end..].starts_with(['\t', ' ']) {
-            return reject_at(end, format!("expected a tab after the {name} of the operation"));
+            return reject_at(
+                end,
+                format!("expected a tab after the {name} of the operation"),
+            );
         }
     }
-    // The log line of an operation always contains a process and a function, although both can be nil.
+    // The log line of an operation always contains a process and a function, although both can be
+    // nil.
     (parsed.has_process, parsed.has_f) = (true, true);
     parsed.validate_event()
 }
@@ -115,7 +168,9 @@ fn parse_event(parser: &mut EdnParser, offset: usize, line: &OperationLogLine) -
 /// A nemesis can log arbitrary text, so the reader ignores invalid log lines of a nemesis.
 fn create_invalid_event(process: &str, error: Box<ParseError>) -> ParseResult<ParsedEvent> {
     let mut placeholder = ParsedEvent::new(error.offset);
-    placeholder.set_process(Some(ProcessId::Name(process.trim_start_matches(':').into())));
+    placeholder.set_process(Some(ProcessId::Name(
+        process.trim_start_matches(':').into(),
+    )));
     placeholder.errors.push((Field::Type, error));
     placeholder.validate_event()
 }
@@ -163,7 +218,8 @@ mod tests {
 
     #[test]
     fn independent_option_splits_keys_from_values() {
-        let text = "0\t:invoke\t:cas\t[7 [1 2]]\n0\t:info\t:cas\t:timed-out\n1\t:invoke\t:read\t[8 nil]\n";
+        let text =
+            "0\t:invoke\t:cas\t[7 [1 2]]\n0\t:info\t:cas\t:timed-out\n1\t:invoke\t:read\t[8 nil]\n";
         let operations = parse(text, true).unwrap().operations().unwrap();
         assert_eq!(
             (&operations[0].key, &operations[0].input),
@@ -171,12 +227,19 @@ mod tests {
         );
         assert_eq!(operations[1].key, Some(8.into()));
         let error = parse("0\t:invoke\t:read\tnil", true).unwrap_err();
-        assert_eq!(error, "line 1, column 1: expected an independent value [key value], found null");
+        assert_eq!(
+            error,
+            "line 1, column 1: expected an independent value [key value], found null"
+        );
     }
 
     #[test]
     fn log_without_client_events_is_an_empty_history() {
-        for nothing in ["", " \n", "INFO  jepsen.util - :nemesis\t:info\t:start\tnil\nwhat\n"] {
+        for nothing in [
+            "",
+            " \n",
+            "INFO  jepsen.util - :nemesis\t:info\t:start\tnil\nwhat\n",
+        ] {
             assert_eq!(parse(nothing, false), Ok(History::default()), "{nothing:?}");
         }
     }
@@ -186,9 +249,12 @@ mod tests {
         let history = parse(
             "INFO [jepsen worker 0] jepsen.util: 0\t:invoke\t:add\t1\n\
              INFO [jepsen worker 0] jepsen.util: 0\t:ok\t:add\t1\n\
-             INFO [jepsen test runner] jepsen.core: {:set {:valid? true, :lost-count 0, :ok \"#{1}\"},\n\
-             \x20      :lost-count 0,\n\x20      :ok \"#{1}\",\n\
-             \x20:linear {:op {:process 4, :type :ok, :f :read, :value 1}, :configs ({:pending [] :ok :read})}\n\
+             INFO [jepsen test runner] jepsen.core: {:set {:valid? true, :lost-count 0, :ok \
+             \"#{1}\"},\n\
+             \x20      :lost-count 0,\n\
+             \x20      :ok \"#{1}\",\n\
+             \x20:linear {:op {:process 4, :type :ok, :f :read, :value 1}, :configs ({:pending \
+             [] :ok :read})}\n\
              \x20:stats {:by-f {:add {:count 1, :ok-count 1, :fail-count 0} :ok :info}}\n\
              \x20:valid? true}\n",
             false,
@@ -204,23 +270,34 @@ mod tests {
         );
         assert_eq!(
             history.unwrap_err(),
-            "line 2, column 3: unknown type `okk`: expected invoke, ok, fail or info; did you mean `ok`?"
+            "line 2, column 3: unknown type `okk`: expected invoke, ok, fail or info; did you \
+             mean `ok`?"
         );
-        let history =
-            parse("INFO\u{a0}jepsen.util\u{a0}0\u{a0}:invoke\u{202f}:read\u{a0}nil", false).unwrap();
+        let history = parse(
+            "INFO\u{a0}jepsen.util\u{a0}0\u{a0}:invoke\u{202f}:read\u{a0}nil",
+            false,
+        )
+        .unwrap();
         assert_eq!(history.events.len(), 1);
     }
 
     #[test]
     fn invalid_values_of_a_nemesis_are_ignored() {
-        let text =
-            "client-1\t:invoke\t:write\t1\n:nemesis\t:info\t:start\t[\"cut off\nclient-1\t:ok\t:write\t1\n";
+        let text = "client-1\t:invoke\t:write\t1\n\
+             :nemesis\t:info\t:start\t[\"cut off\n\
+             client-1\t:ok\t:write\t1\n";
         let history = parse(text, false).unwrap();
         assert_eq!((history.events.len(), history.events[0].process), (2, 0));
-        assert_eq!(history.file_positions().describe_process(0), "process client-1");
+        assert_eq!(
+            history.file_positions().describe_process(0),
+            "process client-1"
+        );
         assert_eq!(history.file_warnings().ignored, [("nemesis".into(), 1)]);
         let broken = parse(&text.replace(":ok\t:write\t1", ":ok\t:write\t[1"), false).unwrap_err();
-        assert!(broken.starts_with("line 3, column 23: expected a value, or `]`"), "{broken}");
+        assert!(
+            broken.starts_with("line 3, column 23: expected a value, or `]`"),
+            "{broken}"
+        );
     }
 
     #[test]
@@ -230,21 +307,44 @@ mod tests {
                 "\n what is\nthis?\n",
                 "line 2, column 2: no line contains an operation: expected lines such as",
             ),
-            ("INFO  jepsen.core - Relax", "line 1, column 1: no line contains an operation"),
-            ("\nx 0\t:inv", "line 2, column 5: unknown type `inv`: expected invoke, ok, fail or info"),
+            (
+                "INFO  jepsen.core - Relax",
+                "line 1, column 1: no line contains an operation",
+            ),
+            (
+                "\nx 0\t:inv",
+                "line 2, column 5: unknown type `inv`: expected invoke, ok, fail or info",
+            ),
             (
                 "x 0\t:invoke",
-                "line 1, column 12: expected the function of the operation, found the end of the line",
+                "line 1, column 12: expected the function of the operation, found the end of the \
+                 line",
             ),
-            ("x 0\t:invoke\tread\tnil", "line 1, column 13: expected a function such as `:read`, found `r`"),
-            ("x 0\t:invoke\t:read", "line 1, column 18: expected the value of the operation"),
+            (
+                "x 0\t:invoke\tread\tnil",
+                "line 1, column 13: expected a function such as `:read`, found `r`",
+            ),
+            (
+                "x 0\t:invoke\t:read",
+                "line 1, column 18: expected the value of the operation",
+            ),
             (
                 "x 0\t:invoke\t:cas\t[1 2",
-                "expected a value, or `]` for the `[` of line 1, column 18, found the end of the line",
+                "expected a value, or `]` for the `[` of line 1, column 18, found the end of the \
+                 line",
             ),
-            ("x 0\t:invoke\t:write\t1\"", "line 1, column 21: expected a tab after the value"),
-            ("\t:invoke\t:read\tnil", "line 1, column 2: expected a process, found `:`"),
-            ("x -1\t:invoke\t:read\tnil", "line 1, column 3: expected a process, but -1 is negative"),
+            (
+                "x 0\t:invoke\t:write\t1\"",
+                "line 1, column 21: expected a tab after the value",
+            ),
+            (
+                "\t:invoke\t:read\tnil",
+                "line 1, column 2: expected a process, found `:`",
+            ),
+            (
+                "x -1\t:invoke\t:read\tnil",
+                "line 1, column 3: expected a process, but -1 is negative",
+            ),
         ];
         for (text, expected) in cases {
             let error = parse(text, false).unwrap_err();

@@ -6,12 +6,19 @@ use std::borrow::Cow;
 use std::str::FromStr;
 
 use super::builder::HistoryBuilder;
-use super::fields::{Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type};
-use crate::history::place::{HistoryError, ParseResult, create_position_finder, excerpt, reject_at};
+use super::fields::{
+    Field, FieldParser, ParsedEvent, ProcessId, parse_decimal_number, parse_event_type,
+};
+use crate::history::place::{
+    HistoryError, ParseResult, create_position_finder, excerpt, reject_at,
+};
 use crate::history::{Function, History, Kind, Map, Value};
 
 pub(super) fn read(text: &str) -> Result<History, HistoryError> {
-    let (mut builder, mut find_place) = (HistoryBuilder::new(text.len()), create_position_finder(text));
+    let (mut builder, mut find_place) = (
+        HistoryBuilder::new(text.len()),
+        create_position_finder(text),
+    );
     let items = JsonParser::new(text, false).parse_objects(|parser| {
         let parsed = parser.parse_event()?;
         builder.push(text, find_place(parsed.start), parsed);
@@ -33,9 +40,15 @@ pub(super) struct JsonParser<'a> {
 }
 
 impl<'a> JsonParser<'a> {
-    /// If `by_line` is set, only [`JsonParser::advance_to_next_line`] moves the parser to the next line.
+    /// If `by_line` is set, only [`JsonParser::advance_to_next_line`] moves the parser to the next
+    /// line.
     pub(super) fn new(text: &'a str, by_line: bool) -> Self {
-        JsonParser { text, at: 0, by_line, depth: 0 }
+        JsonParser {
+            text,
+            at: 0,
+            by_line,
+            depth: 0,
+        }
     }
 
     #[inline]
@@ -74,20 +87,33 @@ impl<'a> JsonParser<'a> {
 
     #[inline]
     fn take_bytes(&mut self, bytes: &[u8]) -> bool {
-        let found = self.text.as_bytes().get(self.at..).is_some_and(|rest| rest.starts_with(bytes));
+        let found = self
+            .text
+            .as_bytes()
+            .get(self.at..)
+            .is_some_and(|rest| rest.starts_with(bytes));
         self.at += if found { bytes.len() } else { 0 };
         found
     }
 
     pub(super) fn expect_byte(&mut self, byte: u8) -> ParseResult {
-        if self.take_byte(byte) { Ok(()) } else { self.reject_next(&format!("`{}`", char::from(byte))) }
+        if self.take_byte(byte) {
+            Ok(())
+        } else {
+            self.reject_next(&format!("`{}`", char::from(byte)))
+        }
     }
 
     #[cold]
     pub(super) fn reject_next<T>(&mut self, expected: &str) -> ParseResult<T> {
-        let found = match self.peek().and_then(|_| self.text[self.at..].chars().next()) {
+        let found = match self
+            .peek()
+            .and_then(|_| self.text[self.at..].chars().next())
+        {
             Some('\u{a0}' | '\u{2007}' | '\u{202f}' | '\u{3000}') => "a no-break space".to_owned(),
-            Some(c @ '“'..='„') => format!("the typographic quote `{c}`: expected a plain `\"`"),
+            Some(c @ '“'..='„') => {
+                format!("the typographic quote `{c}`: expected a plain `\"`")
+            }
             Some(c) if c.is_control() => format!("the control character {}", c.escape_unicode()),
             Some(c) => format!("`{c}`"),
             None if self.by_line => "the end of the line".to_owned(),
@@ -120,7 +146,10 @@ impl<'a> JsonParser<'a> {
         parsed
     }
 
-    pub(super) fn parse_objects(&mut self, mut item: impl FnMut(&mut Self) -> ParseResult) -> ParseResult {
+    pub(super) fn parse_objects(
+        &mut self,
+        mut item: impl FnMut(&mut Self) -> ParseResult,
+    ) -> ParseResult {
         let is_array = self.take_byte(b'[');
         let end = is_array.then_some(b']');
         while self.peek() != end {
@@ -130,7 +159,11 @@ impl<'a> JsonParser<'a> {
             }
         }
         self.at += usize::from(is_array);
-        if self.peek().is_some() { self.reject_next("the end of the file") } else { Ok(()) }
+        if self.peek().is_some() {
+            self.reject_next("the end of the file")
+        } else {
+            Ok(())
+        }
     }
 
     #[inline]
@@ -140,8 +173,12 @@ impl<'a> JsonParser<'a> {
         }
         let (start, bytes) = (self.at + 1, self.text.as_bytes());
         let mut end = start;
-        // The search can compare single bytes, because UTF-8 uses no ASCII bytes in non-ASCII characters.
-        while bytes.get(end).is_some_and(|&byte| byte >= b' ' && byte != b'"' && byte != b'\\') {
+        // The search can compare single bytes, because UTF-8 uses no ASCII bytes in non-ASCII
+        // characters.
+        while bytes
+            .get(end)
+            .is_some_and(|&byte| byte >= b' ' && byte != b'"' && byte != b'\\')
+        {
             end += 1;
         }
         if bytes.get(end) != Some(&b'"') {
@@ -165,7 +202,12 @@ impl<'a> JsonParser<'a> {
         }
         self.at = end + 1;
         let text = serde_json::from_str::<String>(&self.text[start..=end]).map(Cow::Owned);
-        text.or_else(|_| reject_at(start, "this string contains a control character or an unknown escape"))
+        text.or_else(|_| {
+            reject_at(
+                start,
+                "this string contains a control character or an unknown escape",
+            )
+        })
     }
 
     #[inline]
@@ -196,7 +238,10 @@ impl<'a> JsonParser<'a> {
 
     fn take_number_token(&mut self) -> &'a str {
         let rest = &self.text[self.at..];
-        let length = rest.bytes().position(|byte| !is_number_byte(byte)).unwrap_or(rest.len());
+        let length = rest
+            .bytes()
+            .position(|byte| !is_number_byte(byte))
+            .unwrap_or(rest.len());
         self.at += length;
         &rest[..length]
     }
@@ -210,7 +255,9 @@ impl<'a> JsonParser<'a> {
             Some(b'"') => Ok(Value::Text(self.parse_string()?.into())),
             Some(b'[') => {
                 let mut list = Vec::new();
-                self.parse_elements(*b"[]", |parser| parser.parse_value().map(|value| list.push(value)))?;
+                self.parse_elements(*b"[]", |parser| {
+                    parser.parse_value().map(|value| list.push(value))
+                })?;
                 Ok(list.into())
             }
             Some(b'{') => {
@@ -221,7 +268,9 @@ impl<'a> JsonParser<'a> {
                     parser.expect_byte(b':')?;
                     parser.parse_value().map(|value| entries.push((key, value)))
                 })?;
-                Map::new(entries).map(Value::Map).or_else(|why| reject_at(at, why))
+                Map::new(entries)
+                    .map(Value::Map)
+                    .or_else(|why| reject_at(at, why))
             }
             _ => self.reject_next("a value"),
         }
@@ -306,13 +355,17 @@ impl FieldParser for JsonParser<'_> {
     fn parse_process(&mut self) -> ParseResult<Option<ProcessId>> {
         let what = "a process: a number or a name";
         match self.peek() {
-            Some(b'"') => self.parse_string().map(|name| Some(ProcessId::parse(&name))),
+            Some(b'"') => self
+                .parse_string()
+                .map(|name| Some(ProcessId::parse(&name))),
             Some(b'n') => self.parse_value().map(|_| None),
             _ => {
                 let at = self.at;
                 let number = self.parse_integer(what)?;
                 let process = u64::try_from(number).map(|number| Some(ProcessId::Number(number)));
-                process.or_else(|_| reject_at(at, format!("expected {what}, but {number} is negative")))
+                process.or_else(|_| {
+                    reject_at(at, format!("expected {what}, but {number} is negative"))
+                })
             }
         }
     }
@@ -320,11 +373,16 @@ impl FieldParser for JsonParser<'_> {
     #[inline]
     fn parse_type(&mut self) -> ParseResult<Kind> {
         let at = *self.position();
-        // The parser first checks for `invoke` and `ok`, because most events have one of these types.
+        // The parser first checks for `invoke` and `ok`, because most events have one of these
+        // types.
         if self.take_bytes(b"\"invoke\"") {
             return Ok(Kind::Invoke);
         }
-        if self.take_bytes(b"\"ok\"") { Ok(Kind::Ok) } else { parse_event_type(&self.parse_string()?, at) }
+        if self.take_bytes(b"\"ok\"") {
+            Ok(Kind::Ok)
+        } else {
+            parse_event_type(&self.parse_string()?, at)
+        }
     }
 
     #[inline]
@@ -359,8 +417,15 @@ pub(super) fn parse_integer_token(at: usize, token: &str, what: &str) -> ParseRe
     }
     number.parse().or_else(|_| {
         let is_integer = digits.bytes().all(|byte| byte.is_ascii_digit());
-        let why = if is_integer { "does not fit into 64 bits" } else { "is not a whole number" };
-        reject_at(at, format!("expected {what}, but `{}` {why}", excerpt(token)))
+        let why = if is_integer {
+            "does not fit into 64 bits"
+        } else {
+            "is not a whole number"
+        };
+        reject_at(
+            at,
+            format!("expected {what}, but `{}` {why}", excerpt(token)),
+        )
     })
 }
 
@@ -371,10 +436,21 @@ fn is_number_byte(byte: u8) -> bool {
 /// Restores a value from the result of [`Value::to_json_key`].
 pub(in crate::history) fn parse_json_key(text: &str) -> Value {
     let first = text.as_bytes().first();
-    let may_be_json = matches!(first, Some(b'"' | b'[' | b'-' | b'0'..=b'9' | b'f' | b'n' | b't'));
-    let value = if may_be_json { text.parse().unwrap_or_default() } else { Value::Nil };
+    let may_be_json = matches!(
+        first,
+        Some(b'"' | b'[' | b'-' | b'0'..=b'9' | b'f' | b'n' | b't')
+    );
+    let value = if may_be_json {
+        text.parse().unwrap_or_default()
+    } else {
+        Value::Nil
+    };
     // The key `-0` remains a string, because atropos would write the number 0 as `0`.
-    if !value.contains_map() && value.to_string() == text { value } else { text.into() }
+    if !value.contains_map() && value.to_string() == text {
+        value
+    } else {
+        text.into()
+    }
 }
 
 impl FromStr for Value {
@@ -402,7 +478,10 @@ mod tests {
     #[test]
     fn history_values_are_parsed_from_json_text() {
         assert_eq!("nil".parse(), Ok(Value::Nil));
-        assert_eq!(" [1, \"a\"] ".parse(), Ok(Value::new_pair(1.into(), "a".into())));
+        assert_eq!(
+            " [1, \"a\"] ".parse(),
+            Ok(Value::new_pair(1.into(), "a".into()))
+        );
         let error = "1 2".parse::<Value>().unwrap_err();
         assert_eq!(error, "column 3: expected the end of the value, found `2`");
         assert!("1\n2".parse::<Value>().is_err());
@@ -415,7 +494,10 @@ mod tests {
         }
         assert_eq!("-0".parse(), Ok(Value::Int(0)));
         for (text, why) in [
-            ("9223372036854775808", "`9223372036854775808` does not fit into 64 bits"),
+            (
+                "9223372036854775808",
+                "`9223372036854775808` does not fit into 64 bits",
+            ),
             ("-9223372036854775809", "does not fit into 64 bits"),
             ("1e3", "`1e3` is not a whole number"),
             ("1.0", "is not a whole number"),
@@ -432,7 +514,12 @@ mod tests {
 
     #[test]
     fn number_and_null_keys_survive_json_round_trip() {
-        let keys = [("0", 0.into()), ("-0", "-0".into()), ("null", Value::Nil), ("\"null\"", "null".into())];
+        let keys = [
+            ("0", 0.into()),
+            ("-0", "-0".into()),
+            ("null", Value::Nil),
+            ("\"null\"", "null".into()),
+        ];
         for (text, expected) in keys {
             assert_eq!(parse_json_key(text), expected);
             assert_eq!(expected.to_json_key(), text);
@@ -442,7 +529,12 @@ mod tests {
     }
 
     fn parse_file(text: &str) -> Result<History, String> {
-        read(text.as_bytes(), Some(Format::ElleJson), ReadOptions::default()).map_err(|e| e.to_string())
+        read(
+            text.as_bytes(),
+            Some(Format::ElleJson),
+            ReadOptions::default(),
+        )
+        .map_err(|e| e.to_string())
     }
 
     #[test]
@@ -455,9 +547,18 @@ mod tests {
         let array = parse_file(&format!("[{}]\n", objects.join(","))).unwrap();
         assert_eq!(array.events, parse_file(&objects.join(" ")).unwrap().events);
         assert_eq!(array.events.len(), 2);
-        assert_eq!((&array.events[0].f, array.file_positions().locate_event(1).line), (&Function::Txn, 2));
+        assert_eq!(
+            (
+                &array.events[0].f,
+                array.file_positions().locate_event(1).line
+            ),
+            (&Function::Txn, 2)
+        );
         let map = Value::Map(Map::new(vec![(0.into(), Vec::new().into())]).unwrap());
-        assert_eq!(array.events[1].value, vec![Value::from(vec!["r".into(), "x".into(), map])].into());
+        assert_eq!(
+            array.events[1].value,
+            vec![Value::from(vec!["r".into(), "x".into(), map])].into()
+        );
     }
 
     #[test]
@@ -472,11 +573,18 @@ mod tests {
                 "line 2, column 19: expected the end of the file, found `1`",
             ),
             ("[1]", "line 1, column 2: expected `{`, found `1`"),
-            ("[{\"process\":0,\"type\":\"okk\"}]", "column 22: unknown type `okk`"),
-            ("[{\"type\":\"okk\",\"process\":0}]", "column 10: unknown type `okk`"),
+            (
+                "[{\"process\":0,\"type\":\"okk\"}]",
+                "column 22: unknown type `okk`",
+            ),
+            (
+                "[{\"type\":\"okk\",\"process\":0}]",
+                "column 10: unknown type `okk`",
+            ),
             ("[{\"process\":0}]", "column 2: this event has no `type`"),
             (
-                "[{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"},\n{\"process\":1,\"type\":\"invoke\"}]",
+                "[{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"},\n\
+                 {\"process\":1,\"type\":\"invoke\"}]",
                 "line 2, column 1: this event has no `f`, but other events have one",
             ),
             (

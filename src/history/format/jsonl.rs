@@ -5,7 +5,8 @@
 //! {"process":0,"type":"ok","f":"write","key":"x","value":3,"time":15000}
 //! ```
 //!
-//! The writer produces the same bytes for the same events. The reader ignores empty lines and unknown fields.
+//! The writer produces the same bytes for the same events. The reader ignores empty lines and
+//! unknown fields.
 
 use std::fmt::{self, Write as _};
 use std::io;
@@ -45,7 +46,12 @@ impl JsonLines {
     }
 
     pub fn with_reader_config(config: ReaderConfig) -> Self {
-        JsonLines { config, builder: HistoryBuilder::default(), lines: 0, rest: Vec::new() }
+        JsonLines {
+            config,
+            builder: HistoryBuilder::default(),
+            lines: 0,
+            rest: Vec::new(),
+        }
     }
 
     /// A block of the file may end at any byte.
@@ -58,7 +64,10 @@ impl JsonLines {
             self.read_lines(&line)?;
             bytes = &bytes[newline + 1..];
         }
-        let end = bytes.iter().rposition(|&byte| byte == b'\n').map_or(0, |newline| newline + 1);
+        let end = bytes
+            .iter()
+            .rposition(|&byte| byte == b'\n')
+            .map_or(0, |newline| newline + 1);
         let (lines, rest) = bytes.split_at(end);
         if !lines.is_empty() {
             self.read_lines(lines)?;
@@ -74,13 +83,26 @@ impl JsonLines {
     }
 
     fn read_lines(&mut self, bytes: &[u8]) -> Result<(), HistoryError> {
-        let bytes = if self.lines == 0 { strip_byte_order_mark(bytes) } else { bytes };
-        let text = decode_utf8(bytes, FilePosition { line: self.lines + 1, column: 1 })?;
+        let bytes = if self.lines == 0 {
+            strip_byte_order_mark(bytes)
+        } else {
+            bytes
+        };
+        let text = decode_utf8(
+            bytes,
+            FilePosition {
+                line: self.lines + 1,
+                column: 1,
+            },
+        )?;
         let mut parser = JsonParser::new(text, true);
         loop {
             self.lines += 1;
             let start = parser.at;
-            let place = |offset: usize| FilePosition { line: self.lines, column: offset - start + 1 };
+            let place = |offset: usize| FilePosition {
+                line: self.lines,
+                column: offset - start + 1,
+            };
             let locate = |error: Box<ParseError>| place(error.offset).create_error(error.message);
             if let Some(parsed) = parse_event_line(&mut parser).map_err(locate)? {
                 self.builder.push(text, place(parsed.start), parsed);
@@ -99,15 +121,24 @@ fn parse_event_line(parser: &mut JsonParser<'_>) -> ParseResult<Option<ParsedEve
     }
     let mut parsed = parser.parse_event()?;
     if !(parsed.has_process && parsed.has_f) {
-        let field = if parsed.has_process { Field::F } else { Field::Process };
+        let field = if parsed.has_process {
+            Field::F
+        } else {
+            Field::Process
+        };
         let error = parsed.create_missing_field_error(field);
         if parsed.process_name.is_none() {
             return Err(error);
         }
-        // With an error in [`Field::F`], a client could look like a nemesis, whose errors the reader ignores.
+        // With an error in [`Field::F`], a client could look like a nemesis, whose errors the
+        // reader ignores.
         parsed.errors.push((Field::Other, error));
     }
-    if parser.peek().is_some() { parser.reject_next("the end of the line") } else { Ok(Some(parsed)) }
+    if parser.peek().is_some() {
+        parser.reject_next("the end of the line")
+    } else {
+        Ok(Some(parsed))
+    }
 }
 
 pub fn write_jsonl(history: &History, out: &mut impl io::Write) -> io::Result<()> {
@@ -115,7 +146,12 @@ pub fn write_jsonl(history: &History, out: &mut impl io::Write) -> io::Result<()
 }
 
 fn write_event(event: &Event, line: &mut String) -> fmt::Result {
-    write!(line, "{{\"process\":{},\"type\":\"{}\",\"f\":", event.process, event.kind.name())?;
+    write!(
+        line,
+        "{{\"process\":{},\"type\":\"{}\",\"f\":",
+        event.process,
+        event.kind.name()
+    )?;
     write_quoted_string(event.f.name(), line)?;
     if let Some(key) = &event.key {
         write!(line, ",\"key\":{key}")?;
@@ -138,8 +174,14 @@ mod tests {
             { \"index\": 1.5e3, \"error\": [{\"a\": {}}, []], \"process\":7,\"type\":\"ok\",\
             \"f\":\"\\u0072ead\",\"key\":null,\"time\":null}\n\n";
         let history = read_jsonl(text.as_bytes()).unwrap();
-        let expected =
-            Event { process: 7, kind: Kind::Ok, f: Function::Read, key: None, value: Value::Nil, time: None };
+        let expected = Event {
+            process: 7,
+            kind: Kind::Ok,
+            f: Function::Read,
+            key: None,
+            value: Value::Nil,
+            time: None,
+        };
         assert_eq!(history.events, [expected]);
         assert_eq!(history.file_positions().locate_event(0).line, 3);
         assert!(read_jsonl(b"").unwrap().events.is_empty());
@@ -149,27 +191,75 @@ mod tests {
     fn errors_contain_line_and_column() {
         let head = r#"{"process":0,"type":"ok","f":"read""#;
         let cases = [
-            ("nonsense".to_owned(), "line 1, column 1: expected `{`, found `n`"),
-            (r#"{"process":0,"type":"okk","f":"read"}"#.into(), "column 21: unknown type `okk`"),
-            (r#"{"process":0,"type":"okk","f":"read"}"#.into(), "did you mean `ok`?"),
-            (r#"{"process":0,"f":"read"}"#.into(), "column 1: this event has no `type`"),
-            (r#"{"type":"ok","f":"read"}"#.into(), "column 1: this event has no `process`"),
+            (
+                "nonsense".to_owned(),
+                "line 1, column 1: expected `{`, found `n`",
+            ),
+            (
+                r#"{"process":0,"type":"okk","f":"read"}"#.into(),
+                "column 21: unknown type `okk`",
+            ),
+            (
+                r#"{"process":0,"type":"okk","f":"read"}"#.into(),
+                "did you mean `ok`?",
+            ),
+            (
+                r#"{"process":0,"f":"read"}"#.into(),
+                "column 1: this event has no `type`",
+            ),
+            (
+                r#"{"type":"ok","f":"read"}"#.into(),
+                "column 1: this event has no `process`",
+            ),
             (r#"{"process":-1}"#.into(), "column 12: expected a process"),
-            (format!(r#"{head},"f":"read"}}"#), "column 37: `f` occurs twice"),
+            (
+                format!(r#"{head},"f":"read"}}"#),
+                "column 37: `f` occurs twice",
+            ),
             (
                 format!(r#"{head},"value":1.5}}"#),
                 "column 45: expected a whole number, but `1.5` is not a whole",
             ),
-            (format!(r#"{head},"value":01}}"#), "column 45: expected a whole number, found `01`"),
-            (format!(r#"{head},"value":9223372036854775808}}"#), "does not fit into 64 bits"),
-            (format!(r#"{head},"value":{{1:2}}}}"#), "column 46: expected a string, found `1`"),
-            (format!(r#"{head},"value":{{"1":2,"1":3}}}}"#), "column 45: the key 1 occurs twice"),
-            (format!(r#"{head},"value":[1,}}"#), "column 48: expected a value, found `}`"),
-            (format!(r#"{head},"value":"a}}"#), "column 45: this string is not terminated"),
-            (format!(r#"{head},"value":"\q"}}"#), "column 45: this string contains"),
-            (format!(r#"{head},"value":{}"#, "[".repeat(100_000)), "nested deeper than 64"),
-            (format!(r#"{head},"value":3}} x"#), "expected the end of the line"),
-            (head.to_owned(), "expected `,` or `}`, found the end of the line"),
+            (
+                format!(r#"{head},"value":01}}"#),
+                "column 45: expected a whole number, found `01`",
+            ),
+            (
+                format!(r#"{head},"value":9223372036854775808}}"#),
+                "does not fit into 64 bits",
+            ),
+            (
+                format!(r#"{head},"value":{{1:2}}}}"#),
+                "column 46: expected a string, found `1`",
+            ),
+            (
+                format!(r#"{head},"value":{{"1":2,"1":3}}}}"#),
+                "column 45: the key 1 occurs twice",
+            ),
+            (
+                format!(r#"{head},"value":[1,}}"#),
+                "column 48: expected a value, found `}`",
+            ),
+            (
+                format!(r#"{head},"value":"a}}"#),
+                "column 45: this string is not terminated",
+            ),
+            (
+                format!(r#"{head},"value":"\q"}}"#),
+                "column 45: this string contains",
+            ),
+            (
+                format!(r#"{head},"value":{}"#, "[".repeat(100_000)),
+                "nested deeper than 64",
+            ),
+            (
+                format!(r#"{head},"value":3}} x"#),
+                "expected the end of the line",
+            ),
+            (
+                head.to_owned(),
+                "expected `,` or `}`, found the end of the line",
+            ),
         ];
         for (line, expected) in cases {
             let error = read_jsonl(line.as_bytes()).unwrap_err().to_string();
@@ -183,8 +273,7 @@ mod tests {
 
     #[test]
     fn json_fields_are_written_in_their_documented_order() {
-        let line =
-            "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"key\":\"x\",\"value\":3,\"time\":12000}\n";
+        let line = "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"key\":\"x\",\"value\":3,\"time\":12000}\n";
         let mut written = Vec::new();
         write_jsonl(&read_jsonl(line.as_bytes()).unwrap(), &mut written).unwrap();
         assert_eq!(String::from_utf8(written).unwrap(), line);

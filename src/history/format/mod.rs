@@ -1,6 +1,7 @@
 //! The formats of history files.
 //!
-//! The module `fields` reads a single event. The module `builder` creates a history from all events.
+//! The module `fields` reads a single event. The module `builder` creates a history from all
+//! events.
 
 mod builder;
 mod edn;
@@ -68,13 +69,24 @@ pub struct ReaderConfig {
 
 impl From<ReadOptions> for ReaderConfig {
     fn from(options: ReadOptions) -> Self {
-        let keys = if options.independent { KeyDetection::Independent } else { KeyDetection::Plain };
-        ReaderConfig { keys, by_time: false }
+        let keys = if options.independent {
+            KeyDetection::Independent
+        } else {
+            KeyDetection::Plain
+        };
+        ReaderConfig {
+            keys,
+            by_time: false,
+        }
     }
 }
 
 /// [`Format::detect`] selects the format if `format` is `None`.
-pub fn read(bytes: &[u8], format: Option<Format>, options: ReadOptions) -> Result<History, HistoryError> {
+pub fn read(
+    bytes: &[u8],
+    format: Option<Format>,
+    options: ReadOptions,
+) -> Result<History, HistoryError> {
     read_history_with_config(bytes, format, options.into())
 }
 
@@ -83,7 +95,9 @@ pub fn read_history_with_config(
     format: Option<Format>,
     config: ReaderConfig,
 ) -> Result<History, HistoryError> {
-    let text = || decode_utf8(strip_byte_order_mark(file), FilePosition::START).map(replace_unicode_spaces);
+    let text = || {
+        decode_utf8(strip_byte_order_mark(file), FilePosition::START).map(replace_unicode_spaces)
+    };
     let history = match format.or_else(|| Format::detect(file)).unwrap_or_default() {
         Format::Jsonl => return jsonl::read(file, config),
         Format::Edn => edn::read(&text()?, false),
@@ -97,8 +111,12 @@ pub fn read_history_with_config(
 
 impl Format {
     pub fn parse(name: &str) -> Result<Format, String> {
-        Format::from_name(name)
-            .ok_or_else(|| format!("unknown format `{name}`: {}", suggest_valid_names(&Self::NAMES, name)))
+        Format::from_name(name).ok_or_else(|| {
+            format!(
+                "unknown format `{name}`: {}",
+                suggest_valid_names(&Self::NAMES, name)
+            )
+        })
     }
 
     /// Returns `None` if the beginning of the file does not reveal its format.
@@ -107,12 +125,20 @@ impl Format {
         let text = String::from_utf8_lossy(&bytes[..bytes.len().min(EXAMINED_MAX)]);
         let text = replace_unicode_spaces(&text);
         let text = text.trim_start_matches('\u{feff}').trim_start();
-        // A Jepsen log may begin with any character, so the first character does not reveal this format.
-        if text.lines().take(1000).any(jepsen_log::is_operation_log_line) {
+        // A Jepsen log may begin with any character, so the first character does not reveal this
+        // format.
+        if text
+            .lines()
+            .take(1000)
+            .any(jepsen_log::is_operation_log_line)
+        {
             return Some(Format::JepsenLog);
         }
         let in_array = text.strip_prefix('[').map(str::trim_start);
-        match (text.chars().next()?, in_array.and_then(|text| text.chars().next())) {
+        match (
+            text.chars().next()?,
+            in_array.and_then(|text| text.chars().next()),
+        ) {
             ('[', Some('{')) => match Format::detect_format_from_event(in_array?)? {
                 Format::Jsonl => Some(Format::ElleJson),
                 Format::Porcupine => Some(Format::Edn),
@@ -127,13 +153,23 @@ impl Format {
     fn detect_format_from_event(text: &str) -> Option<Format> {
         let line = text.lines().next()?.trim_end();
         match text[1..].trim_start().chars().next()? {
-            '"' if porcupine_json::begins_with_porcupine_operation(text) => Some(Format::PorcupineJson),
+            '"' if porcupine_json::begins_with_porcupine_operation(text) => {
+                Some(Format::PorcupineJson)
+            }
             // In JSON Lines, an object never spans several lines.
-            '"' if line.ends_with('}') || line.len() == text.trim_end().len() => Some(Format::Jsonl),
+            '"' if line.ends_with('}') || line.len() == text.trim_end().len() => {
+                Some(Format::Jsonl)
+            }
             '"' => Some(Format::ElleJson),
             ':' | ';' | '#' => {
-                let is_kv = [":f :get", ":f :put", ":f :append"].iter().any(|f| line.contains(f));
-                Some(if is_kv && line.contains(":key \"") { Format::Porcupine } else { Format::Edn })
+                let is_kv = [":f :get", ":f :put", ":f :append"]
+                    .iter()
+                    .any(|f| line.contains(f));
+                Some(if is_kv && line.contains(":key \"") {
+                    Format::Porcupine
+                } else {
+                    Format::Edn
+                })
             }
             _ => None,
         }
@@ -157,14 +193,20 @@ fn strip_byte_order_mark(bytes: &[u8]) -> &[u8] {
 fn decode_utf8(bytes: &[u8], place: FilePosition) -> Result<&str, HistoryError> {
     std::str::from_utf8(bytes).map_err(|error| {
         let valid = &bytes[..error.valid_up_to()];
-        place.advance_past_text(valid).create_error("this byte is not valid UTF-8".to_owned())
+        place
+            .advance_past_text(valid)
+            .create_error("this byte is not valid UTF-8".to_owned())
     })
 }
 
-/// Replaces a Unicode space of n bytes by n ASCII spaces, so that errors contain the correct column.
+/// Replaces a Unicode space of n bytes by n ASCII spaces, so that errors contain the correct
+/// column.
 fn replace_unicode_spaces(text: &str) -> Cow<'_, str> {
     let is_special = |c| {
-        matches!(c, '\u{a0}' | '\u{1680}' | '\u{2000}'..='\u{200b}' | '\u{202f}' | '\u{205f}' | '\u{3000}')
+        matches!(
+            c,
+            '\u{a0}' | '\u{1680}' | '\u{2000}'..='\u{200b}' | '\u{202f}' | '\u{205f}' | '\u{3000}'
+        )
     };
     if !text.contains(is_special) {
         return Cow::Borrowed(text);
@@ -215,7 +257,10 @@ mod tests {
             assert_eq!(Format::parse(format.name()), Ok(format));
         }
         let error = Format::parse("json-l").unwrap_err();
-        assert!(error.ends_with("porcupine-json; did you mean `jsonl`?"), "{error}");
+        assert!(
+            error.ends_with("porcupine-json; did you mean `jsonl`?"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -232,7 +277,10 @@ mod tests {
     fn invalid_utf8_error_contains_line_and_column() {
         for format in Format::ALL {
             let error = read(b"\n \xff", Some(format), ReadOptions::default()).unwrap_err();
-            assert_eq!(error.to_string(), "line 2, column 2: this byte is not valid UTF-8");
+            assert_eq!(
+                error.to_string(),
+                "line 2, column 2: this byte is not valid UTF-8"
+            );
         }
     }
 
@@ -240,17 +288,32 @@ mod tests {
     #[test]
     fn process_1_0_is_process_1_in_all_formats() {
         for (format, event) in [
-            (Format::Jsonl, "{\"process\":1.0,\"type\":\"invoke\",\"f\":\"read\"}"),
-            (Format::ElleJson, "[{\"process\":1.0,\"type\":\"invoke\",\"f\":\"read\"}]"),
+            (
+                Format::Jsonl,
+                "{\"process\":1.0,\"type\":\"invoke\",\"f\":\"read\"}",
+            ),
+            (
+                Format::ElleJson,
+                "[{\"process\":1.0,\"type\":\"invoke\",\"f\":\"read\"}]",
+            ),
             (Format::Edn, "{:process 1.0, :type :invoke, :f :read}"),
-            (Format::Porcupine, "{:process 1.0, :type :invoke, :f :get, :key 1}"),
-            (Format::JepsenLog, "INFO  jepsen.util - 1.0\t:invoke\t:read\tnil"),
+            (
+                Format::Porcupine,
+                "{:process 1.0, :type :invoke, :f :get, :key 1}",
+            ),
+            (
+                Format::JepsenLog,
+                "INFO  jepsen.util - 1.0\t:invoke\t:read\tnil",
+            ),
         ] {
             let parse = |event: &str| read(event.as_bytes(), Some(format), ReadOptions::default());
             assert_eq!(parse(event).unwrap().events[0].process, 1, "{event}");
             let error = parse(&event.replace("1.0", "1.5")).unwrap_err().to_string();
             assert!(error.contains("`1.5` is not a whole number"), "{error}");
-            assert!(parse(&event.replace("1.0", "9223372036854775808.0")).is_err(), "{event}");
+            assert!(
+                parse(&event.replace("1.0", "9223372036854775808.0")).is_err(),
+                "{event}"
+            );
         }
     }
 
@@ -269,12 +332,27 @@ mod tests {
             ("; a comment\n[", Some(Format::Edn)),
             ("[#jepsen.history.Op{:process 0}]", Some(Format::Edn)),
             ("#jepsen.history.Op{:process 0}", Some(Format::Edn)),
-            ("{:process 0, :type :invoke, :f :get, :key \"x\", :value nil}", Some(Format::Porcupine)),
-            ("[{:process 0, :type :invoke, :f :get, :key \"x\", :value nil}]", Some(Format::Edn)),
-            ("INFO  jepsen.util - 0\t:invoke\t:read\tnil", Some(Format::JepsenLog)),
-            ("INFO  jepsen.util - 0   :invoke :read   nil", Some(Format::JepsenLog)),
+            (
+                "{:process 0, :type :invoke, :f :get, :key \"x\", :value nil}",
+                Some(Format::Porcupine),
+            ),
+            (
+                "[{:process 0, :type :invoke, :f :get, :key \"x\", :value nil}]",
+                Some(Format::Edn),
+            ),
+            (
+                "INFO  jepsen.util - 0\t:invoke\t:read\tnil",
+                Some(Format::JepsenLog),
+            ),
+            (
+                "INFO  jepsen.util - 0   :invoke :read   nil",
+                Some(Format::JepsenLog),
+            ),
             ("{:index 0 :type :invoke :f :read}", Some(Format::Edn)),
-            ("INFO  jepsen.core - Relax\n0\t:invoke\t:read\tnil", Some(Format::JepsenLog)),
+            (
+                "INFO  jepsen.core - Relax\n0\t:invoke\t:read\tnil",
+                Some(Format::JepsenLog),
+            ),
             ("", None),
             ("[]", None),
             ("hello", None),
@@ -291,7 +369,10 @@ mod tests {
             "a  b \"c\u{a0}\\\"\u{a0}d\"   e"
         );
         assert_eq!(replace_unicode_spaces("a\u{2009}b\u{2003}c"), "a   b   c");
-        assert_eq!(replace_unicode_spaces("the node's 5\" disk\n\u{a0}b"), "the node's 5\" disk\n  b");
+        assert_eq!(
+            replace_unicode_spaces("the node's 5\" disk\n\u{a0}b"),
+            "the node's 5\" disk\n  b"
+        );
         assert!(matches!(replace_unicode_spaces("a b"), Cow::Borrowed(_)));
     }
 
@@ -304,16 +385,21 @@ mod tests {
             1 => Value::Bool(bool::arbitrary(g)),
             2 => Value::Int(i64::arbitrary(g)),
             3 => Value::Text(String::arbitrary(g).into()),
-            4 => (*g.choose(&["nil", "7", "-0", "[1]", "\"\"", ":r", "{}", "r", "null", "", "a b"]).unwrap())
-                .into(),
+            4 => (*g
+                .choose(&[
+                    "nil", "7", "-0", "[1]", "\"\"", ":r", "{}", "r", "null", "", "a b",
+                ])
+                .unwrap())
+            .into(),
             5 => {
                 let entries = (0..usize::arbitrary(g) % 4)
                     .map(|_| (arbitrary_value(g, 1), arbitrary_value(g, depth - 1)));
                 Map::new(entries.collect()).map_or(Value::Nil, Value::Map)
             }
-            _ => {
-                (0..usize::arbitrary(g) % 4).map(|_| arbitrary_value(g, depth - 1)).collect::<Vec<_>>().into()
-            }
+            _ => (0..usize::arbitrary(g) % 4)
+                .map(|_| arbitrary_value(g, depth - 1))
+                .collect::<Vec<_>>()
+                .into(),
         }
     }
 
@@ -323,7 +409,10 @@ mod tests {
             ArbitraryEvent(Event {
                 process: u64::arbitrary(g) >> 1,
                 kind: *g.choose(&Kind::ALL).unwrap(),
-                f: Function::parse(g.choose(&["read", "write", "txn", "transfer", "a:b", &other]).unwrap()),
+                f: Function::parse(
+                    g.choose(&["read", "write", "txn", "transfer", "a:b", &other])
+                        .unwrap(),
+                ),
                 key: Some(arbitrary_value(g, 2)).filter(|key| !key.is_nil()),
                 value: arbitrary_value(g, 3),
                 time: bool::arbitrary(g).then(|| SimTime::from_ns(u64::arbitrary(g) >> 1)),
@@ -340,7 +429,12 @@ mod tests {
         }
         .unwrap();
         let again = read(&written, Some(format), ReadOptions::default());
-        assert_eq!(again.as_ref(), Ok(&history), "{}", String::from_utf8_lossy(&written));
+        assert_eq!(
+            again.as_ref(),
+            Ok(&history),
+            "{}",
+            String::from_utf8_lossy(&written)
+        );
         let detected = Format::detect(&written);
         history.events.is_empty() || detected == Some(format) || detected == Some(Format::Porcupine)
     }

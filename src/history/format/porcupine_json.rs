@@ -8,8 +8,9 @@
 //! The reader accepts the types `Input` and `Output` of Porcupine's examples:
 //! * `Op` is a name such as `get`, or a number: 0 for get, 1 for put, 2 for append.
 //! * In a get, an empty string means nil.
-//! * The fields `Err`, `Error`, `Unknown` and `Ok` of `Output` decide the outcome. Only an error that names a
-//!   refusal proves that the operation had no effect. After any other error, the outcome is unknown.
+//! * The fields `Err`, `Error`, `Unknown` and `Ok` of `Output` decide the outcome. Only an error
+//!   that names a refusal proves that the operation had no effect. After any other error, the
+//!   outcome is unknown.
 //!
 //! The history lists the ignored fields, and the outcome that the reader assumed for each error.
 
@@ -19,11 +20,14 @@ use super::builder::sort_events_by_time;
 use super::fields::FieldParser as _;
 use super::json::JsonParser;
 use crate::base::{HashTable, SimTime};
-use crate::history::place::{FilePosition, HistoryError, ParseResult, create_position_finder, reject_at};
+use crate::history::place::{
+    FilePosition, HistoryError, ParseResult, create_position_finder, reject_at,
+};
 use crate::history::{Event, Function, History, Kind, Map, Value};
 
 pub(super) fn begins_with_porcupine_operation(text: &str) -> bool {
-    // `Input` and `Output` can contain objects, such as an error. A brace in a string can only shift the end.
+    // `Input` and `Output` can contain objects, such as an error. A brace in a string can only
+    // shift the end.
     let mut depth = 0;
     let is_end = |letter: char| {
         depth += i32::from(letter == '{') - i32::from(letter == '}');
@@ -31,7 +35,9 @@ pub(super) fn begins_with_porcupine_operation(text: &str) -> bool {
     };
     let flat_end = text.split_inclusive('}').take(3).map(str::len).sum();
     let object = text[..text.find(is_end).unwrap_or(text.len()).max(flat_end)].to_ascii_lowercase();
-    ["\"input\"", "\"call\"", "\"return\""].iter().all(|name| object.contains(name))
+    ["\"input\"", "\"call\"", "\"return\""]
+        .iter()
+        .all(|name| object.contains(name))
 }
 
 pub(super) fn read(text: &str) -> Result<History, HistoryError> {
@@ -99,8 +105,8 @@ fn parse_operation(
     };
     if ret < call {
         let message = format!(
-            "this operation returns at {ret}, before it is called at {call}: expected a later time, or \
-             9223372036854775807 (math.MaxInt64) if it is pending"
+            "this operation returns at {ret}, before it is called at {call}: expected a later \
+             time, or 9223372036854775807 (math.MaxInt64) if it is pending"
         );
         return reject_at(at, message);
     }
@@ -115,8 +121,17 @@ fn parse_operation(
         _ => return expected("an `Op` in `Input`: a name, or 0 for get, 1 for put, 2 for append"),
     };
 
-    let value = |map: &Map| find_json_field(map, VALUE_FIELDS).cloned().unwrap_or_default();
-    add_ignored_fields("Input", input, &[FUNCTION_FIELDS, &["key"], VALUE_FIELDS], ignored_fields);
+    let value = |map: &Map| {
+        find_json_field(map, VALUE_FIELDS)
+            .cloned()
+            .unwrap_or_default()
+    };
+    add_ignored_fields(
+        "Input",
+        input,
+        &[FUNCTION_FIELDS, &["key"], VALUE_FIELDS],
+        ignored_fields,
+    );
     let mut error = None;
     if let Value::Map(fields) = &output {
         add_ignored_fields(
@@ -135,8 +150,22 @@ fn parse_operation(
     let client = u64::try_from(client).unwrap_or_default();
     let key = find_json_field(input, &["key"]).cloned();
     // Go writes the unused `Value` of a get, too.
-    let input = if f.is_read() { Value::Nil } else { value(input) };
-    Ok(PorcupineOperation { place, client, key, input, output, error, call, ret, f })
+    let input = if f.is_read() {
+        Value::Nil
+    } else {
+        value(input)
+    };
+    Ok(PorcupineOperation {
+        place,
+        client,
+        key,
+        input,
+        output,
+        error,
+        call,
+        ret,
+        f,
+    })
 }
 
 fn find_json_field<'m>(map: &'m Map, names: &[&str]) -> Option<&'m Value> {
@@ -155,7 +184,10 @@ fn find_json_entry<'m>(map: &'m Map, names: &[&str]) -> Option<(&'m str, &'m Val
 
 /// Each entry of `read` lists the alternative names of one field.
 fn add_ignored_fields(parent: &str, map: &Map, read: &[&[&str]], ignored: &mut BTreeSet<String>) {
-    let read: Vec<&str> = read.iter().filter_map(|names| Some(find_json_entry(map, names)?.0)).collect();
+    let read: Vec<&str> = read
+        .iter()
+        .filter_map(|names| Some(find_json_entry(map, names)?.0))
+        .collect();
     for (name, _) in map.iter() {
         if let Value::Text(name) = name
             && !read.contains(&name.as_str())
@@ -172,10 +204,25 @@ struct OutputError {
 }
 
 /// Parts of error names, in lower case and without separators.
-const UNKNOWN_OUTCOME: &[&str] = &["maybe", "timeout", "timedout", "deadline", "unknown", "indeterminate"];
+const UNKNOWN_OUTCOME: &[&str] = &[
+    "maybe",
+    "timeout",
+    "timedout",
+    "deadline",
+    "unknown",
+    "indeterminate",
+];
 const MISSING_KEY: &[&str] = &["nokey", "nosuchkey", "keynotfound"];
-const REFUSAL: &[&str] =
-    &["errversion", "mismatch", "conflict", "precondition", "refused", "rejected", "denied", "wronggroup"];
+const REFUSAL: &[&str] = &[
+    "errversion",
+    "mismatch",
+    "conflict",
+    "precondition",
+    "refused",
+    "rejected",
+    "denied",
+    "wronggroup",
+];
 
 fn find_output_error(output: &Map, f: &Function) -> Option<OutputError> {
     let create = |(name, value): (&str, &Value), outcome| OutputError {
@@ -192,7 +239,9 @@ fn find_output_error(output: &Map, f: &Function) -> Option<OutputError> {
     if let Some(unknown) = find_flag("unknown", true) {
         return Some(create(unknown, Kind::Info));
     }
-    let mut errors = ["err", "error"].into_iter().filter_map(|name| find_json_entry(output, &[name]));
+    let mut errors = ["err", "error"]
+        .into_iter()
+        .filter_map(|name| find_json_entry(output, &[name]));
     let error = errors.find_map(|entry| Some(create(entry, classify_error(entry.1, f)?)));
     error.or_else(|| find_flag("ok", false).map(|refusal| create(refusal, Kind::Fail)))
 }
@@ -216,15 +265,34 @@ fn classify_error(error: &Value, f: &Function) -> Option<Kind> {
     }
 }
 
-fn convert_operations_to_history(mut operations: Vec<PorcupineOperation>) -> Result<History, HistoryError> {
+fn convert_operations_to_history(
+    mut operations: Vec<PorcupineOperation>,
+) -> Result<History, HistoryError> {
     operations.sort_by_key(|operation| (operation.call, operation.ret));
-    // A history has no negative times, so the earliest call gets the time 0 if Porcupine's time is negative.
+    // A history has no negative times, so the earliest call gets the time 0 if Porcupine's time is
+    // negative.
     let origin = operations.first().map_or(0, |first| first.call.min(0));
     let mut history = History::new(Vec::with_capacity(2 * operations.len()));
-    let mut next = operations.iter().map(|operation| operation.client + 1).max().unwrap_or(0);
+    let mut next = operations
+        .iter()
+        .map(|operation| operation.client + 1)
+        .max()
+        .unwrap_or(0);
     let mut busy_until: HashTable<u64, i64> = HashTable::new();
-    for PorcupineOperation { place, client, f, key, input, output, error, call, ret } in operations {
-        // A process has at most one open operation, so concurrent operations need different processes.
+    for PorcupineOperation {
+        place,
+        client,
+        f,
+        key,
+        input,
+        output,
+        error,
+        call,
+        ret,
+    } in operations
+    {
+        // A process has at most one open operation, so concurrent operations need different
+        // processes.
         let mut process = client;
         if busy_until.get(&client).is_some_and(|&until| until > call) {
             process = next;
@@ -234,13 +302,28 @@ fn convert_operations_to_history(mut operations: Vec<PorcupineOperation>) -> Res
         let result = if f.is_read() { output } else { input.clone() };
         let mut push = |kind, value, time: i64| {
             let time = Some(SimTime::from_ns(time.abs_diff(origin)));
-            history.push(place, None, Event { process, kind, f: f.clone(), key: key.clone(), value, time });
+            history.push(
+                place,
+                None,
+                Event {
+                    process,
+                    kind,
+                    f: f.clone(),
+                    key: key.clone(),
+                    value,
+                    time,
+                },
+            );
         };
         push(Kind::Invoke, input, call);
         if ret == NEVER {
             continue;
         }
-        push(error.as_ref().map_or(Kind::Ok, |error| error.outcome), result, ret);
+        push(
+            error.as_ref().map_or(Kind::Ok, |error| error.outcome),
+            result,
+            ret,
+        );
         if let Some(OutputError { text, outcome }) = error {
             *history.remarks.errors.entry((text, outcome)).or_default() += 1;
         }
@@ -255,20 +338,30 @@ mod tests {
     use crate::history::{Completion, History};
 
     fn parse(text: &str) -> Result<History, String> {
-        assert_eq!(Format::detect(text.as_bytes()), Some(Format::PorcupineJson), "{text}");
+        assert_eq!(
+            Format::detect(text.as_bytes()),
+            Some(Format::PorcupineJson),
+            "{text}"
+        );
         read(text.as_bytes(), None, ReadOptions::default()).map_err(|error| error.to_string())
     }
 
     fn describe_operations(text: &str) -> Vec<String> {
         let operations = parse(text).unwrap().operations().unwrap();
         let texts = operations.iter().map(|operation| {
-            let key = operation.key.as_ref().map_or(String::new(), |key| format!(" {key}"));
+            let key = operation
+                .key
+                .as_ref()
+                .map_or(String::new(), |key| format!(" {key}"));
             let output = if operation.outcome == Completion::Info {
                 "?".to_owned()
             } else {
                 operation.output.to_string()
             };
-            format!("{}: {}{key} {} -> {output}", operation.process, operation.f, operation.input)
+            format!(
+                "{}: {}{key} {} -> {output}",
+                operation.process, operation.f, operation.input
+            )
         });
         texts.collect()
     }
@@ -277,9 +370,21 @@ mod tests {
     fn porcupine_operations_are_sorted_by_time() {
         let text = r#"[{"ClientId":1,"Input":{"Op":0,"Key":"x","Value":""},"Call":300,"Output":{"Value":"a"},"Return":400},
             {"ClientId":0,"Input":{"Op":1,"Key":"x","Value":"a"},"Call":100,"Output":{"Value":""},"Return":300}]"#;
-        assert_eq!(describe_operations(text), ["0: put \"x\" \"a\" -> \"a\"", "1: get \"x\" null -> \"a\""]);
-        let kinds = parse(text).unwrap().events.iter().map(|event| event.kind.name()).collect::<Vec<_>>();
-        assert_eq!(kinds, ["invoke", "invoke", "ok", "ok"], "operations that touch are concurrent");
+        assert_eq!(
+            describe_operations(text),
+            ["0: put \"x\" \"a\" -> \"a\"", "1: get \"x\" null -> \"a\""]
+        );
+        let kinds = parse(text)
+            .unwrap()
+            .events
+            .iter()
+            .map(|event| event.kind.name())
+            .collect::<Vec<_>>();
+        assert_eq!(
+            kinds,
+            ["invoke", "invoke", "ok", "ok"],
+            "operations that touch are concurrent"
+        );
     }
 
     #[test]
@@ -296,7 +401,10 @@ mod tests {
     #[test]
     fn invalid_operation_error_contains_line_and_column() {
         let with = |input: &str, ret: &str| {
-            parse(&format!("[\n{{\"Input\":{input},\"Call\":5,\"Return\":{ret}}}]")).unwrap_err()
+            parse(&format!(
+                "[\n{{\"Input\":{input},\"Call\":5,\"Return\":{ret}}}]"
+            ))
+            .unwrap_err()
         };
         assert!(with("7", "9").starts_with("line 2, column 1: expected an `Input` such as"));
         assert!(with("{\"Op\":7}", "9").contains("expected an `Op` in `Input`"));
@@ -305,7 +413,10 @@ mod tests {
 
     #[test]
     fn errors_can_be_objects_and_flags_can_be_texts() {
-        for (output, kind) in [(r#"{"Error":{}}"#, Kind::Info), (r#"{"Ok":"false"}"#, Kind::Fail)] {
+        for (output, kind) in [
+            (r#"{"Error":{}}"#, Kind::Info),
+            (r#"{"Ok":"false"}"#, Kind::Fail),
+        ] {
             let text = format!(
                 r#"[{{"Input":{{"Op":1,"Key":"k","Value":"a"}},"Call":1,"Output":{output},"Return":2,"ClientId":0}}]"#
             );

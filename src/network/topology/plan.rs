@@ -8,15 +8,15 @@ use crate::base::SimDuration;
 /// Contains the settings of a topology.
 #[derive(Clone, PartialEq, Debug)]
 pub struct TopologyConfig {
-    /// The region, zone or rack of each node. If there are more nodes than places, nodes get their places
-    /// round-robin.
+    /// The region, zone or rack of each node. If there are more nodes than places, nodes get their
+    /// places round-robin.
     pub nodes: Vec<Place>,
     /// The region, zone or rack of each client, or an empty list if clients have no location.
     pub clients: Vec<Place>,
     /// The latencies between places.
     pub distances: LatencySource,
-    /// Latencies within a region, zone and rack. By default, a zone or rack has the same latency as the
-    /// enclosing place.
+    /// Latencies within a region, zone and rack. By default, a zone or rack has the same latency as
+    /// the enclosing place.
     pub within: [Option<SimDuration>; 3],
     /// Varies the latency of messages.
     pub jitter: Jitter,
@@ -78,26 +78,41 @@ impl TopologyConfig {
                     LatencySource::Routes(_) => self.find_latency_within_region(from, to),
                     LatencySource::Matrix(matrix) => {
                         let regions = (from.region().to_owned(), to.region().to_owned());
-                        self.find_latency_within_region(from, to).or_else(|| matrix.get(&regions).copied())
+                        self.find_latency_within_region(from, to)
+                            .or_else(|| matrix.get(&regions).copied())
                     }
                 };
-                latencies.push(latency.ok_or_else(|| TopologyError::NoRoute(from.clone(), to.clone()))?);
+                latencies
+                    .push(latency.ok_or_else(|| TopologyError::NoRoute(from.clone(), to.clone()))?);
             }
         }
-        let index = |place: &Place| places.iter().position(|other| other == place).unwrap_or_default();
-        let [nodes, clients] = [&self.nodes, &self.clients].map(|list| list.iter().map(index).collect());
-        Ok(Topology { places, nodes, clients, latencies, jitter: self.jitter.clone() })
+        let index = |place: &Place| {
+            places
+                .iter()
+                .position(|other| other == place)
+                .unwrap_or_default()
+        };
+        let [nodes, clients] =
+            [&self.nodes, &self.clients].map(|list| list.iter().map(index).collect());
+        Ok(Topology {
+            places,
+            nodes,
+            clients,
+            latencies,
+            jitter: self.jitter.clone(),
+        })
     }
 
     fn find_latency_within_region(&self, from: &Place, to: &Place) -> Option<SimDuration> {
         let shared = from.common_ancestor_level(to)?;
         let within = &self.within[PlaceLevel::Region as usize..=shared as usize];
-        let default =
-            matches!(self.distances, LatencySource::Routes(_)).then_some(Self::DEFAULT_REGION_LATENCY);
+        let default = matches!(self.distances, LatencySource::Routes(_))
+            .then_some(Self::DEFAULT_REGION_LATENCY);
         within.iter().rev().find_map(|latency| *latency).or(default)
     }
 
-    /// Returns a matrix of latencies, in which places that occur only in `routes` have the last indices.
+    /// Returns a matrix of latencies, in which places that occur only in `routes` have the last
+    /// indices.
     fn compute_route_latencies(
         &self,
         places: &[Place],
@@ -113,7 +128,12 @@ impl TopologyConfig {
             }
         }
         let mut latencies: Vec<Vec<Option<SimDuration>>> = vec![vec![None; all.len()]; all.len()];
-        for Route { between: [one, other], there, back } in routes {
+        for Route {
+            between: [one, other],
+            there,
+            back,
+        } in routes
+        {
             for from in (0..all.len()).filter(|from| one.contains_place(&all[*from])) {
                 for to in (0..all.len()).filter(|to| other.contains_place(&all[*to])) {
                     keep_lower_latency(&mut latencies[from][to], *there);
@@ -130,7 +150,8 @@ impl TopologyConfig {
         for via in 0..all.len() {
             for from in 0..all.len() {
                 for to in 0..all.len() {
-                    if let (Some(first), Some(second)) = (latencies[from][via], latencies[via][to]) {
+                    if let (Some(first), Some(second)) = (latencies[from][via], latencies[via][to])
+                    {
                         keep_lower_latency(&mut latencies[from][to], first + second);
                     }
                 }

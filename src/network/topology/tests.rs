@@ -115,16 +115,30 @@ quickcheck! {
 
 #[test]
 fn route_between_regions_connects_their_zones() {
-    let routes = vec![create_route("eu", "us", 40, 41), create_route("eu/a", "eu/b", 3, 4)];
+    let routes = vec![
+        create_route("eu", "us", 40, 41),
+        create_route("eu/a", "eu/b", 3, 4),
+    ];
     let nodes = ["eu/a", "eu/b", "eu/c/r1", "us/a", "eu/c/r2"];
-    let within = [Some(duration_from_ms(2)), None, Some(SimDuration::from_us(10))];
-    let topology = TopologyConfig { within, ..create_topology_config(&nodes, LatencySource::Routes(routes)) }
-        .build_topology()
-        .unwrap();
+    let within = [
+        Some(duration_from_ms(2)),
+        None,
+        Some(SimDuration::from_us(10)),
+    ];
+    let topology = TopologyConfig {
+        within,
+        ..create_topology_config(&nodes, LatencySource::Routes(routes))
+    }
+    .build_topology()
+    .unwrap();
     let latency = |from, to| topology.latency(NodeId(from), NodeId(to));
     assert_eq!(
         (latency(0, 3), latency(3, 0), latency(2, 3)),
-        (duration_from_ms(40), duration_from_ms(41), duration_from_ms(40))
+        (
+            duration_from_ms(40),
+            duration_from_ms(41),
+            duration_from_ms(40)
+        )
     );
     assert_eq!(
         (latency(0, 1), latency(1, 0)),
@@ -132,7 +146,11 @@ fn route_between_regions_connects_their_zones() {
         "the route has priority"
     );
     assert_eq!(latency(0, 2), duration_from_ms(2), "zones of a region");
-    assert_eq!(latency(2, 4), duration_from_ms(2), "racks of a zone without a latency");
+    assert_eq!(
+        latency(2, 4),
+        duration_from_ms(2),
+        "racks of a zone without a latency"
+    );
     assert_eq!(latency(2, 2), SimDuration::from_us(10), "one rack");
     // The list of places has only five entries, so nodes 0 and 5 have the same place.
     assert_eq!(latency(0, 5), duration_from_ms(2));
@@ -140,10 +158,14 @@ fn route_between_regions_connects_their_zones() {
 
 #[test]
 fn path_can_pass_through_a_place_without_nodes() {
-    let routes =
-        vec![create_route("a", "hub", 5, 6), create_route("hub", "b", 7, 8), create_route("a", "b", 50, 9)];
-    let topology =
-        create_topology_config(&["a", "b"], LatencySource::Routes(routes)).build_topology().unwrap();
+    let routes = vec![
+        create_route("a", "hub", 5, 6),
+        create_route("hub", "b", 7, 8),
+        create_route("a", "b", 50, 9),
+    ];
+    let topology = create_topology_config(&["a", "b"], LatencySource::Routes(routes))
+        .build_topology()
+        .unwrap();
     assert_eq!(topology.latency(NodeId(0), NodeId(1)), duration_from_ms(12));
     assert_eq!(topology.latency(NodeId(1), NodeId(0)), duration_from_ms(9));
     assert_eq!(topology.list_places(), parse_place_names(&["a", "b"]));
@@ -157,13 +179,22 @@ fn unknown_latency_is_an_error() {
         within: [Some(duration_from_ms(1)), None, None],
         ..create_topology_config(&["a", "b"], LatencySource::Matrix(one_way))
     };
-    assert_eq!(gap(said.clone()), TopologyError::NoRoute(parse_place("b"), parse_place("a")));
     assert_eq!(
-        gap(TopologyConfig { within: [None; 3], ..said }),
+        gap(said.clone()),
+        TopologyError::NoRoute(parse_place("b"), parse_place("a"))
+    );
+    assert_eq!(
+        gap(TopologyConfig {
+            within: [None; 3],
+            ..said
+        }),
         TopologyError::NoRoute(parse_place("a"), parse_place("a"))
     );
     assert_eq!(
-        gap(create_topology_config(&["a", "b"], LatencySource::Routes(vec![]))),
+        gap(create_topology_config(
+            &["a", "b"],
+            LatencySource::Routes(vec![])
+        )),
         TopologyError::NoRoute(parse_place("a"), parse_place("b"))
     );
     let many: Vec<String> = (0..300).map(|i| format!("a/{i}")).collect();
@@ -178,9 +209,16 @@ fn unknown_latency_is_an_error() {
 fn jitter_has_the_configured_range_and_mean() {
     let mut stream = RandomStream::new(Seed(4), RandomStreamId::Network);
     let mut mean = |jitter: Jitter, least: u64, most: u64| {
-        assert_eq!(jitter.calculate_latency_range(duration_from_ms(10))[0].as_ns(), least);
+        assert_eq!(
+            jitter.calculate_latency_range(duration_from_ms(10))[0].as_ns(),
+            least
+        );
         let drawn: Vec<u64> = (0..200_000)
-            .map(|_| jitter.add_jitter_to_latency(duration_from_ms(10), &mut stream).as_ns())
+            .map(|_| {
+                jitter
+                    .add_jitter_to_latency(duration_from_ms(10), &mut stream)
+                    .as_ns()
+            })
             .collect();
         assert!(drawn.iter().all(|ns| (least..=most).contains(ns)));
         drawn.iter().sum::<u64>() as f64 / drawn.len() as f64
@@ -189,7 +227,10 @@ fn jitter_has_the_configured_range_and_mean() {
     // A uniform distribution of width w has the standard deviation w / √12.
     let sigma = |width: f64| width / 12f64.sqrt() / 200_000f64.sqrt();
     assert!((mean(share, 9_000_000, 11_000_000) - 1e7).abs() < 3.0 * sigma(2e6));
-    let added = Jitter::Added(Latency::Uniform { min: duration_from_ms(1), max: duration_from_ms(3) });
+    let added = Jitter::Added(Latency::Uniform {
+        min: duration_from_ms(1),
+        max: duration_from_ms(3),
+    });
     assert!((mean(added, 11_000_000, 13_000_000) - 1.2e7).abs() < 3.0 * sigma(2e6));
     let all = Jitter::Share(Probability::ALWAYS);
     assert!((mean(all, 0, 20_000_000) - 1e7).abs() < 3.0 * sigma(2e7));
@@ -204,27 +245,60 @@ fn topology_ignores_clients_without_a_place() {
         }
     }
     let matrix = ["aa", "ab", "ba", "bb"].map(|pair| {
-        ((pair[..1].to_owned(), pair[1..].to_owned()), duration_from_ms(if pair == "ab" { 7 } else { 1 }))
+        (
+            (pair[..1].to_owned(), pair[1..].to_owned()),
+            duration_from_ms(if pair == "ab" { 7 } else { 1 }),
+        )
     });
     let nowhere = create_topology_config(&["a", "b"], LatencySource::Matrix(matrix.into()));
-    let placed = TopologyConfig { clients: parse_place_names(&["a"]), ..nowhere.clone() };
-    let latency =
-        |plan: &TopologyConfig, link| plan.build_topology().unwrap().sample_latency(link, &mut AlwaysZeroRng);
+    let placed = TopologyConfig {
+        clients: parse_place_names(&["a"]),
+        ..nowhere.clone()
+    };
+    let latency = |plan: &TopologyConfig, link| {
+        plan.build_topology()
+            .unwrap()
+            .sample_latency(link, &mut AlwaysZeroRng)
+    };
     let link = LinkId::new(ClientId(1), NodeId(1));
     assert_eq!(latency(&nowhere, link), None);
     assert_eq!(latency(&placed, link), Some(duration_from_ms(7)));
-    assert_eq!(latency(&nowhere, LinkId::new(NodeId(0), NodeId(1))), Some(duration_from_ms(7)));
-    assert_eq!(nowhere.build_topology().unwrap().find_min_client_round_trip(2, 2), None);
-    assert_eq!(placed.build_topology().unwrap().find_min_client_round_trip(2, 2), Some(duration_from_ms(2)));
+    assert_eq!(
+        latency(&nowhere, LinkId::new(NodeId(0), NodeId(1))),
+        Some(duration_from_ms(7))
+    );
+    assert_eq!(
+        nowhere
+            .build_topology()
+            .unwrap()
+            .find_min_client_round_trip(2, 2),
+        None
+    );
+    assert_eq!(
+        placed
+            .build_topology()
+            .unwrap()
+            .find_min_client_round_trip(2, 2),
+        Some(duration_from_ms(2))
+    );
 }
 
 #[test]
 fn nearest_node_has_the_shortest_round_trip() {
-    let routes =
-        vec![create_route("c", "a", 1, 9), create_route("c", "b", 4, 4), create_route("a", "b", 20, 20)];
+    let routes = vec![
+        create_route("c", "a", 1, 9),
+        create_route("c", "b", 4, 4),
+        create_route("a", "b", 20, 20),
+    ];
     let topology = |clients: &[&str]| {
-        let plan = create_topology_config(&["a", "b", "b/2"], LatencySource::Routes(routes.clone()));
-        TopologyConfig { clients: parse_place_names(clients), ..plan }.build_topology().unwrap()
+        let plan =
+            create_topology_config(&["a", "b", "b/2"], LatencySource::Routes(routes.clone()));
+        TopologyConfig {
+            clients: parse_place_names(clients),
+            ..plan
+        }
+        .build_topology()
+        .unwrap()
     };
     let placed = topology(&["c", "a"]);
     assert_eq!(
@@ -241,9 +315,18 @@ fn place_names_have_one_to_three_parts() {
     for wrong in ["", "/", "a/", "/a", "a//b", "a/b/c/d", "a b", "a:b"] {
         assert_eq!(Place::parse(wrong), None, "{wrong}");
     }
-    assert_eq!(["a", "a/b", "a/b/c"].map(|name| parse_place(name).place_level()), PlaceLevel::ALL);
-    assert_eq!(PlaceLevel::Zone.find_enclosing_place(&parse_place("a/b/c")), Some(parse_place("a/b")));
-    assert_eq!(PlaceLevel::Zone.find_enclosing_place(&parse_place("a")), None);
+    assert_eq!(
+        ["a", "a/b", "a/b/c"].map(|name| parse_place(name).place_level()),
+        PlaceLevel::ALL
+    );
+    assert_eq!(
+        PlaceLevel::Zone.find_enclosing_place(&parse_place("a/b/c")),
+        Some(parse_place("a/b"))
+    );
+    assert_eq!(
+        PlaceLevel::Zone.find_enclosing_place(&parse_place("a")),
+        None
+    );
 }
 
 #[test]
@@ -256,7 +339,16 @@ fn place_contains_only_itself_and_its_inner_places() {
         !parse_place("eu/a").contains_place(&parse_place("eu"))
             && !parse_place("eu/a").contains_place(&parse_place("eu/ab"))
     );
-    assert_eq!(parse_place("eu/a/r1").common_ancestor_level(&parse_place("eu/a/r2")), Some(PlaceLevel::Zone));
-    assert_eq!(parse_place("eu/a").common_ancestor_level(&parse_place("eu/a")), Some(PlaceLevel::Zone));
-    assert_eq!(parse_place("eu/a").common_ancestor_level(&parse_place("us/a")), None);
+    assert_eq!(
+        parse_place("eu/a/r1").common_ancestor_level(&parse_place("eu/a/r2")),
+        Some(PlaceLevel::Zone)
+    );
+    assert_eq!(
+        parse_place("eu/a").common_ancestor_level(&parse_place("eu/a")),
+        Some(PlaceLevel::Zone)
+    );
+    assert_eq!(
+        parse_place("eu/a").common_ancestor_level(&parse_place("us/a")),
+        None
+    );
 }

@@ -25,22 +25,23 @@ settings! {
     pub struct AbdConfig {
         /// Number of nodes. Each node is a replica and can coordinate operations.
         pub nodes: u32 => nodes;
-        /// Number of nodes that must report their tags before a coordinator uses the highest tag. The sum of
-        /// `read_quorum` and `write_quorum` must exceed the number of nodes. By default, a read quorum is a
-        /// majority. If only `write_quorum` is set, `read_quorum` is the smallest size at which the quorums
-        /// always intersect.
+        /// Number of nodes that must report their tags before a coordinator uses the highest tag.
+        /// The sum of `read_quorum` and `write_quorum` must exceed the number of nodes. By default,
+        /// a read quorum is a majority. If only `write_quorum` is set, `read_quorum` is the
+        /// smallest size at which the quorums always intersect.
         pub read_quorum: u32 = min_read_quorum_size(settings, nodes), NODES;
-        /// Number of nodes that must store a value before a read or write of the value completes. A write
-        /// quorum must contain more than half of the nodes. By default, a write quorum is a majority. If
-        /// `read_quorum` is smaller than a majority, the default write quorum is large enough to intersect
-        /// every read quorum.
+        /// Number of nodes that must store a value before a read or write of the value completes. A
+        /// write quorum must contain more than half of the nodes. By default, a write quorum is a
+        /// majority. If `read_quorum` is smaller than a majority, the default write quorum is large
+        /// enough to intersect every read quorum.
         pub write_quorum: u32 = min_write_quorum_size(settings, nodes), NODES;
-        /// If true, a read stores its value on a write quorum before the read returns. If false, a read
-        /// returns after one round trip, and the register is regular instead of atomic. In a regular
-        /// register, a read during a write can return an older value than the previous read.
+        /// If true, a read stores its value on a write quorum before the read returns. If false, a
+        /// read returns after one round trip, and the register is regular instead of atomic. In a
+        /// regular register, a read during a write can return an older value than the previous
+        /// read.
         pub write_back: bool = true;
-        /// Time after which a coordinator resends its request to the nodes that have not responded. This time
-        /// doubles with each retry, up to sixteen times `resend_after`.
+        /// Time after which a coordinator resends its request to the nodes that have not responded.
+        /// This time doubles with each retry, up to sixteen times `resend_after`.
         pub resend_after: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// The enabled planted bugs.
         pub bugs: AbdBugs => AbdBugs::from_names(bugs);
@@ -50,17 +51,27 @@ settings! {
 
 /// A read quorum must intersect every write quorum.
 fn min_read_quorum_size(settings: &Settings, nodes: u32) -> u32 {
-    let write_quorum = settings.count("write_quorum").map(|size| nodes.min(size as u32));
-    write_quorum.map_or(majority_size(nodes as usize) as u32, |size| nodes + 1 - size)
+    let write_quorum = settings
+        .count("write_quorum")
+        .map(|size| nodes.min(size as u32));
+    write_quorum.map_or(majority_size(nodes as usize) as u32, |size| {
+        nodes + 1 - size
+    })
 }
 
 /// A write quorum must intersect every read quorum and every other write quorum.
 fn min_write_quorum_size(settings: &Settings, nodes: u32) -> u32 {
-    let read_quorum = settings.count("read_quorum").map_or(nodes, |size| size as u32);
-    (nodes + 1).saturating_sub(read_quorum).max(majority_size(nodes as usize) as u32)
+    let read_quorum = settings
+        .count("read_quorum")
+        .map_or(nodes, |size| size as u32);
+    (nodes + 1)
+        .saturating_sub(read_quorum)
+        .max(majority_size(nodes as usize) as u32)
 }
 
-pub const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().without_fault("admin").names();
+pub const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()
+    .without_fault("admin")
+    .names();
 
 impl AbdConfig {
     pub fn max_retry_interval(&self) -> SimDuration {
@@ -69,7 +80,11 @@ impl AbdConfig {
 
     pub fn is_read_quorum(&self, answered: NodeSet) -> bool {
         let broken = self.bugs.has_bug(Bug::QuorumsDoNotMeet);
-        let least = if broken { self.nodes - self.write_quorum } else { self.read_quorum };
+        let least = if broken {
+            self.nodes - self.write_quorum
+        } else {
+            self.read_quorum
+        };
         answered.len(self.nodes) >= least as usize
     }
 
@@ -86,7 +101,12 @@ impl AbdConfig {
     }
 
     pub fn problems(&self) -> Vec<KeyProblem> {
-        let AbdConfig { nodes, read_quorum: read, write_quorum: write, .. } = *self;
+        let AbdConfig {
+            nodes,
+            read_quorum: read,
+            write_quorum: write,
+            ..
+        } = *self;
         if let Some(problem) = check_node_count(nodes, NodeSet::CAPACITY) {
             return vec![problem];
         }
@@ -97,13 +117,14 @@ impl AbdConfig {
             ("write_quorum", impossible(write), "nodes")
         } else if read + write <= nodes {
             let message = format!(
-                "a read may miss the latest write: quorums of {read} and {write} do not always intersect, \
-                 because their sum does not exceed {nodes}"
+                "a read may miss the latest write: quorums of {read} and {write} do not always \
+                 intersect, because their sum does not exceed {nodes}"
             );
             ("read_quorum", message, "write_quorum")
         } else if write + write <= nodes {
-            let message =
-                format!("two write quorums do not always intersect: {write} is at most half of {nodes}");
+            let message = format!(
+                "two write quorums do not always intersect: {write} is at most half of {nodes}"
+            );
             ("write_quorum", message, "nodes")
         } else {
             return Vec::new();
@@ -116,23 +137,26 @@ pub const VARIATIONS: &[Variation] = &[Variation::new("resend_after", &[ms(10), 
 
 planted_bugs! {
     AbdBugs {
-        /// A read returns without storing its value on a write quorum. A later read can then return an older
-        /// value.
+        /// A read returns without storing its value on a write quorum. A later read can then return
+        /// an older value.
         ReadsWithoutWriteBack = "abd/reads-without-write-back",
-        /// A tag contains only a counter, but not the id of the writer. Two concurrent writes can therefore
-        /// get the same tag.
+        /// A tag contains only a counter, but not the id of the writer. Two concurrent writes can
+        /// therefore get the same tag.
         TagsWithoutWriter = "abd/tags-without-writer",
-        /// A replica acknowledges a value before the value is durable. A crash of the replica can then lose
-        /// the value.
+        /// A replica acknowledges a value before the value is durable. A crash of the replica can
+        /// then lose the value.
         AcknowledgesBeforeSync = "abd/acknowledges-before-sync",
-        /// Read quorums have one node too few, so a read quorum can be disjoint from a write quorum.
+        /// Read quorums have one node too few, so a read quorum can be disjoint from a write
+        /// quorum.
         QuorumsDoNotMeet = "abd/quorums-do-not-meet",
-        /// If a client retries a write at another node, that node executes the write again under a new tag.
+        /// If a client retries a write at another node, that node executes the write again under a
+        /// new tag.
         RepeatsUnderNewTag = "abd/repeats-under-new-tag",
-        /// A node that lost its disk answers requests before it has copied the data from other nodes.
+        /// A node that lost its disk answers requests before it has copied the data from other
+        /// nodes.
         Amnesia = "abd/amnesia",
-        /// A coordinator first queries tags and then stores a value. The coordinator counts late responses to
-        /// the query as acknowledgements of the value.
+        /// A coordinator first queries tags and then stores a value. The coordinator counts late
+        /// responses to the query as acknowledgements of the value.
         CountsLateAnswers = "abd/counts-late-answers",
     }
 }
@@ -155,7 +179,10 @@ mod tests {
         }
         let config = AbdConfig::from_settings(&settings, nodes, &[]);
         let sizes = (config.read_quorum, config.write_quorum);
-        config.problems().first().map_or(Ok(sizes), |problem| Err(problem.key))
+        config
+            .problems()
+            .first()
+            .map_or(Ok(sizes), |problem| Err(problem.key))
     }
 
     #[test]
@@ -171,8 +198,14 @@ mod tests {
 
     #[test]
     fn disjoint_quorums_are_rejected() {
-        assert_eq!(compute_quorum_sizes(5, Some(2), Some(3)), Err("read_quorum"));
-        assert_eq!(compute_quorum_sizes(5, Some(4), Some(2)), Err("write_quorum"));
+        assert_eq!(
+            compute_quorum_sizes(5, Some(2), Some(3)),
+            Err("read_quorum")
+        );
+        assert_eq!(
+            compute_quorum_sizes(5, Some(4), Some(2)),
+            Err("write_quorum")
+        );
         assert_eq!(compute_quorum_sizes(5, None, Some(2)), Err("write_quorum"));
         assert_eq!(compute_quorum_sizes(3, Some(4), None), Err("read_quorum"));
         assert_eq!(compute_quorum_sizes(3, None, Some(4)), Err("write_quorum"));
@@ -183,7 +216,12 @@ mod tests {
     fn larger_quorums_need_more_undamaged_disks() {
         let limit = |read_quorum, write_quorum| {
             let config = AbdConfig::from_settings(&Settings::default(), 5, &[]);
-            AbdConfig { read_quorum, write_quorum, ..config }.max_damaged_disks()
+            AbdConfig {
+                read_quorum,
+                write_quorum,
+                ..config
+            }
+            .max_damaged_disks()
         };
         assert_eq!([limit(3, 3), limit(2, 4), limit(1, 5)], [2, 1, 0]);
     }

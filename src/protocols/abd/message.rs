@@ -15,14 +15,18 @@ pub struct Version {
     pub value: i64,
 }
 
-/// Each new disk of a node has a higher generation than the previous disk. `ReplacedDisks` contains the
-/// highest generation for each node with a replaced disk, like a crash vector (Michael et al., DISC 2017).
+/// Each new disk of a node has a higher generation than the previous disk. `ReplacedDisks` contains
+/// the highest generation for each node with a replaced disk, like a crash vector (Michael et al.,
+/// DISC 2017).
 #[derive(Clone, PartialEq, Eq, Hash, Default, Debug)]
 pub struct ReplacedDisks(Vec<(NodeId, u32)>);
 
 impl ReplacedDisks {
     pub fn disk_generation(&self, node: NodeId) -> u32 {
-        self.0.iter().find(|(other, _)| *other == node).map_or(0, |(_, disk)| *disk)
+        self.0
+            .iter()
+            .find(|(other, _)| *other == node)
+            .map_or(0, |(_, disk)| *disk)
     }
 
     pub fn record_new_disk(&mut self, node: NodeId, disk: u32) -> bool {
@@ -50,21 +54,38 @@ pub struct OperationId {
     pub number: u32,
 }
 
-/// A response contains the disk generation of its sender. Coordinators ignore responses from replaced disks.
+/// A response contains the disk generation of its sender. Coordinators ignore responses from
+/// replaced disks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Message {
     /// Phase 1: a coordinator asks replicas for their version of a register.
     Query { operation: OperationId, key: Key },
     /// A replica reports its version of the register.
-    Held { operation: OperationId, version: Version, disks: ReplacedDisks },
+    Held {
+        operation: OperationId,
+        version: Version,
+        disks: ReplacedDisks,
+    },
     /// Phase 2: a coordinator asks replicas to store a version.
-    Store { operation: OperationId, key: Key, version: Version },
+    Store {
+        operation: OperationId,
+        key: Key,
+        version: Version,
+    },
     /// A replica has stored the version, or already has a later version.
-    Stored { operation: OperationId, disks: ReplacedDisks },
+    Stored {
+        operation: OperationId,
+        disks: ReplacedDisks,
+    },
     /// A node with a new disk asks other nodes for their state.
     Recover { disk: u32 },
-    /// The response to `Recover` repeats the disk generation, and contains all registers of the sender.
-    Everything { disk: u32, registers: Arc<[(Key, Version)]>, disks: ReplacedDisks },
+    /// The response to `Recover` repeats the disk generation, and contains all registers of the
+    /// sender.
+    Everything {
+        disk: u32,
+        registers: Arc<[(Key, Version)]>,
+        disks: ReplacedDisks,
+    },
 }
 
 /// The record `Recovered` marks the end of the state that a node has copied from other nodes.
@@ -78,8 +99,14 @@ pub enum DiskRecord {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum AbdRequest {
     Open,
-    Read { key: Key },
-    Write { session: Incarnation, key: Key, value: i64 },
+    Read {
+        key: Key,
+    },
+    Write {
+        session: Incarnation,
+        key: Key,
+        value: i64,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -96,7 +123,16 @@ pub enum AbdResponse {
 impl Message {
     pub const KINDS: &'static [&'static str] = concat_slices![
         &["Query", "Held", "Store", "Stored", "Recover", "Everything"],
-        &["Open", "Read", "Write", "Opened", "Value", "Written", "Elsewhere", "SessionEnded"],
+        &[
+            "Open",
+            "Read",
+            "Write",
+            "Opened",
+            "Value",
+            "Written",
+            "Elsewhere",
+            "SessionEnded"
+        ],
     ];
 }
 
@@ -123,9 +159,16 @@ mod tests {
         let learned = [(3, 2), (1, 1), (3, 1), (3, 2), (3, 5), (0, 0)];
         let is_new = learned.map(|(node, disk)| disks.record_new_disk(NodeId(node), disk));
         assert_eq!(is_new, [true, true, false, false, true, false]);
-        assert_eq!(disks.replaced_disks().collect::<Vec<_>>(), [(NodeId(1), 1), (NodeId(3), 5)]);
         assert_eq!(
-            (disks.disk_generation(NodeId(3)), disks.disk_generation(NodeId(0)), disks.size()),
+            disks.replaced_disks().collect::<Vec<_>>(),
+            [(NodeId(1), 1), (NodeId(3), 5)]
+        );
+        assert_eq!(
+            (
+                disks.disk_generation(NodeId(3)),
+                disks.disk_generation(NodeId(0)),
+                disks.size()
+            ),
             (5, 0, 16)
         );
     }

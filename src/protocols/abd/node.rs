@@ -5,9 +5,12 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use super::{
-    AbdConfig, AbdRequest, AbdResponse, Bug, DiskRecord, Key, Message, OperationId, ReplacedDisks, Version,
+    AbdConfig, AbdRequest, AbdResponse, Bug, DiskRecord, Key, Message, OperationId, ReplacedDisks,
+    Version,
 };
-use crate::base::{ClientId, Damaged, DiskError, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{
+    ClientId, Damaged, DiskError, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
+};
 use crate::monitor::{Incarnation, RegisterEvent, Tag};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, RequestId};
 use crate::protocols::moments;
@@ -35,7 +38,10 @@ pub struct Abd {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum NodeStatus {
     Available,
-    Recovering { copied: NodeSet, write: Option<Ticket> },
+    Recovering {
+        copied: NodeSet,
+        write: Option<Ticket>,
+    },
     Stopped,
 }
 
@@ -57,7 +63,8 @@ struct UnsyncedVersion {
 
 #[derive(Clone, Copy, Debug)]
 struct LatestRequest {
-    /// The boolean is false for an `Open` request, which has the same `RequestId` as the following write.
+    /// The boolean is false for an `Open` request, which has the same `RequestId` as the following
+    /// write.
     number: (RequestId, bool),
     operation: OperationId,
     response: Option<AbdResponse>,
@@ -112,21 +119,28 @@ impl Process for Abd {
             unsynced: VecDeque::new(),
         };
         ctx.observe(RegisterEvent::Started);
-        let mut lacks_state = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
+        let mut lacks_state =
+            boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
         let mut is_damaged = false;
         for record in boot.take(JournalId::default()) {
             match record {
                 Ok(DiskRecord::Stored { key, version }) => node.restore_version(key, version),
-                Ok(DiskRecord::Disk { node: other, disk }) => node.handle_disk_replacement(other, disk),
+                Ok(DiskRecord::Disk { node: other, disk }) => {
+                    node.handle_disk_replacement(other, disk)
+                }
                 Ok(DiskRecord::Recovered) => lacks_state = false,
-                // A node acknowledges only durable records, so a torn record was never acknowledged.
+                // A node acknowledges only durable records, so a torn record was never
+                // acknowledged.
                 Err(Damaged::Torn) => {}
                 Err(Damaged::Corrupt) => is_damaged = true,
             }
         }
         if lacks_state || is_damaged {
             node.disks.record_new_disk(node.id, boot.incarnation as u32);
-            node.status = NodeStatus::Recovering { copied: NodeSet::EMPTY, write: None };
+            node.status = NodeStatus::Recovering {
+                copied: NodeSet::EMPTY,
+                write: None,
+            };
             ctx.observe(RegisterEvent::Blank);
             node.request_peer_state(ctx);
         } else {
@@ -141,18 +155,38 @@ impl Process for Abd {
             _ if self.status != NodeStatus::Available => {}
             Message::Query { operation, key } => {
                 let (version, disks) = (self.find_register(key).latest, self.disks.clone());
-                self.send_after_register_sync(from, key, Message::Held { operation, version, disks }, ctx);
+                self.send_after_register_sync(
+                    from,
+                    key,
+                    Message::Held {
+                        operation,
+                        version,
+                        disks,
+                    },
+                    ctx,
+                );
             }
-            Message::Store { operation, key, version } => {
+            Message::Store {
+                operation,
+                key,
+                version,
+            } => {
                 self.save_version(key, version, None, ctx);
                 ctx.report_moment(&moments::STORED, Some(from));
-                let stored = Message::Stored { operation, disks: self.disks.clone() };
+                let stored = Message::Stored {
+                    operation,
+                    disks: self.disks.clone(),
+                };
                 self.send_after_register_sync(from, key, stored, ctx);
             }
             Message::Held { ref disks, .. } | Message::Stored { ref disks, .. }
                 if !self.is_response_from_current_disk(from, disks) => {}
-            Message::Held { operation, version, .. } => self.on_query_response(from, operation, version, ctx),
-            Message::Stored { operation, .. } => self.on_store_acknowledgement(from, operation, ctx),
+            Message::Held {
+                operation, version, ..
+            } => self.on_query_response(from, operation, version, ctx),
+            Message::Stored { operation, .. } => {
+                self.on_store_acknowledgement(from, operation, ctx)
+            }
             Message::Recover { disk } => self.on_state_request(from, disk, ctx),
         }
     }
@@ -161,15 +195,24 @@ impl Process for Abd {
         match timer {
             Timer::Operation(id) => {
                 // With a constant interval, resent messages could accumulate on a slow FIFO link.
-                let Some(operation) = self.operations.get_mut(&id) else { return };
-                operation.resend_after = (operation.resend_after * 2).min(self.config.max_retry_interval());
+                let Some(operation) = self.operations.get_mut(&id) else {
+                    return;
+                };
+                operation.resend_after =
+                    (operation.resend_after * 2).min(self.config.max_retry_interval());
                 self.request_missing_responses(id, ctx);
             }
             Timer::Recovery => self.request_peer_state(ctx),
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: AbdRequest, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: AbdRequest,
+        ctx: &mut Context<Self>,
+    ) {
         if self.status != NodeStatus::Available {
             return;
         }
@@ -178,7 +221,11 @@ impl Process for Abd {
             && !self.config.bugs.has_bug(Bug::RepeatsUnderNewTag)
         {
             let to = session.node();
-            let response = if to == self.id { AbdResponse::SessionEnded } else { AbdResponse::Elsewhere(to) };
+            let response = if to == self.id {
+                AbdResponse::SessionEnded
+            } else {
+                AbdResponse::Elsewhere(to)
+            };
             return ctx.reply(client, id, response);
         }
         let key = match request {
@@ -188,15 +235,26 @@ impl Process for Abd {
         // A retry of the last request receives the stored response. Earlier requests are ignored.
         let lane = (client, id.lane());
         let number = (id, request != AbdRequest::Open);
-        if let Some(latest) = self.latest_requests.get(&lane).filter(|latest| latest.number >= number) {
+        if let Some(latest) = self
+            .latest_requests
+            .get(&lane)
+            .filter(|latest| latest.number >= number)
+        {
             if let Some(response) = latest.response.filter(|_| latest.number == number) {
                 ctx.reply(client, id, response);
             }
             return;
         }
         self.started_operations += 1;
-        let operation = OperationId { incarnation: self.incarnation, number: self.started_operations };
-        let latest = LatestRequest { number, operation, response: None };
+        let operation = OperationId {
+            incarnation: self.incarnation,
+            number: self.started_operations,
+        };
+        let latest = LatestRequest {
+            number,
+            operation,
+            response: None,
+        };
         if let Some(abandoned) = self.latest_requests.insert(lane, latest) {
             self.operations.remove(&abandoned.operation);
             ctx.cancel_timer(Timer::Operation(abandoned.operation));
@@ -220,19 +278,33 @@ impl Process for Abd {
         self.on_query_response(self.id, operation, self.find_register(key).latest, ctx);
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         if result.is_err() {
             return self.stop_node(ctx);
         }
-        if matches!(self.status, NodeStatus::Recovering { write: Some(last), .. } if last == write) {
+        if matches!(self.status, NodeStatus::Recovering { write: Some(last), .. } if last == write)
+        {
             self.status = NodeStatus::Available;
             self.report_state_to_monitor(ctx);
         }
-        while let Some(synced) = self.unsynced.front().copied().filter(|unsynced| unsynced.ticket <= write) {
+        while let Some(synced) = self
+            .unsynced
+            .front()
+            .copied()
+            .filter(|unsynced| unsynced.ticket <= write)
+        {
             self.unsynced.pop_front();
             let register = self.registers.entry(synced.key).or_default();
             register.durable = register.durable.max(synced.tag);
-            assert!(register.durable <= register.latest.tag, "a durable tag is at most the latest tag");
+            assert!(
+                register.durable <= register.latest.tag,
+                "a durable tag is at most the latest tag"
+            );
             if let Some(operation) = synced.operation {
                 self.on_store_acknowledgement(self.id, operation, ctx);
             }
@@ -240,7 +312,10 @@ impl Process for Abd {
     }
 
     fn abstract_state(&self, _: SimTime) -> AbstractState {
-        AbstractState::new((std::mem::discriminant(&self.status), self.operations.is_empty()))
+        AbstractState::new((
+            std::mem::discriminant(&self.status),
+            self.operations.is_empty(),
+        ))
     }
 
     fn takes_part(&self) -> bool {
@@ -250,7 +325,9 @@ impl Process for Abd {
     fn waits_for(&self) -> Option<String> {
         if let NodeStatus::Recovering { copied, .. } = self.status {
             let min = self.config.max_quorum_size();
-            let text = format!("has lost its disk and copies its state from {min} nodes; done: {copied:?}");
+            let text = format!(
+                "has lost its disk and copies its state from {min} nodes; done: {copied:?}"
+            );
             return Some(text);
         }
         let operation = self.operations.values().next()?;
@@ -264,20 +341,28 @@ impl Process for Abd {
             true => format!("has stored the value on {:?}", operation.holders),
         };
         let more = self.operations.len() - 1;
-        let more = if more == 0 { String::new() } else { format!(" (and {more} more operations)") };
+        let more = if more == 0 {
+            String::new()
+        } else {
+            format!(" (and {more} more operations)")
+        };
         Some(format!("{request} and {phase}{more}"))
     }
 }
 
 impl Abd {
     fn peers(&self) -> impl Iterator<Item = NodeId> + use<> {
-        NodeSet::from_node_count(self.config.nodes).without_node(self.id).iter(self.config.nodes)
+        NodeSet::from_node_count(self.config.nodes)
+            .without_node(self.id)
+            .iter(self.config.nodes)
     }
 
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         self.status = NodeStatus::Stopped;
         let operations = std::mem::take(&mut self.operations);
-        operations.into_keys().for_each(|operation| ctx.cancel_timer(Timer::Operation(operation)));
+        operations
+            .into_keys()
+            .for_each(|operation| ctx.cancel_timer(Timer::Operation(operation)));
         ctx.cancel_timer(Timer::Recovery);
         self.unsynced.clear();
     }
@@ -286,48 +371,94 @@ impl Abd {
         self.registers.get(&key).copied().unwrap_or_default()
     }
 
-    /// If the register `key` is durable, the message does not wait for disk writes of other registers.
-    fn send_after_register_sync(&mut self, to: NodeId, key: Key, message: Message, ctx: &mut Context<Self>) {
+    /// If the register `key` is durable, the message does not wait for disk writes of other
+    /// registers.
+    fn send_after_register_sync(
+        &mut self,
+        to: NodeId,
+        key: Key,
+        message: Message,
+        ctx: &mut Context<Self>,
+    ) {
         let StoredRegister { latest, durable } = self.find_register(key);
-        if latest.tag == durable { ctx.send_now(to, message) } else { ctx.send(to, message) }
+        if latest.tag == durable {
+            ctx.send_now(to, message)
+        } else {
+            ctx.send(to, message)
+        }
     }
 
-    fn save_version(&mut self, key: Key, version: Version, id: Option<OperationId>, ctx: &mut Context<Self>) {
+    fn save_version(
+        &mut self,
+        key: Key,
+        version: Version,
+        id: Option<OperationId>,
+        ctx: &mut Context<Self>,
+    ) {
         let skips_sync = self.config.bugs.has_bug(Bug::AcknowledgesBeforeSync);
         let register = self.registers.entry(key).or_default();
         let tag = version.tag;
         if tag > register.latest.tag {
             register.latest = version;
             let record = DiskRecord::Stored { key, version };
-            let ticket = if skips_sync { ctx.write(record) } else { ctx.persist(record) };
-            self.unsynced.push_back(UnsyncedVersion { ticket, key, tag, operation: id });
-            ctx.observe(RegisterEvent::Holds { key, tag, value: version.value as u64 });
+            let ticket = if skips_sync {
+                ctx.write(record)
+            } else {
+                ctx.persist(record)
+            };
+            self.unsynced.push_back(UnsyncedVersion {
+                ticket,
+                key,
+                tag,
+                operation: id,
+            });
+            ctx.observe(RegisterEvent::Holds {
+                key,
+                tag,
+                value: version.value as u64,
+            });
         } else if register.durable >= tag {
             if let Some(id) = id {
                 self.on_store_acknowledgement(self.id, id, ctx);
             }
         } else if let Some(last) = self.unsynced.back().copied() {
-            self.unsynced.push_back(UnsyncedVersion { tag, key, operation: id, ..last });
+            self.unsynced.push_back(UnsyncedVersion {
+                tag,
+                key,
+                operation: id,
+                ..last
+            });
         }
     }
 
-    fn on_query_response(&mut self, from: NodeId, id: OperationId, held: Version, ctx: &mut Context<Self>) {
-        let Some(operation) = self.operations.get_mut(&id) else { return };
+    fn on_query_response(
+        &mut self,
+        from: NodeId,
+        id: OperationId,
+        held: Version,
+        ctx: &mut Context<Self>,
+    ) {
+        let Some(operation) = self.operations.get_mut(&id) else {
+            return;
+        };
         if operation.is_storing {
             // A replica that reports an equal or higher tag does not need to store the version.
-            if held.tag >= operation.version.tag || self.config.bugs.has_bug(Bug::CountsLateAnswers) {
+            if held.tag >= operation.version.tag || self.config.bugs.has_bug(Bug::CountsLateAnswers)
+            {
                 self.on_store_acknowledgement(from, id, ctx);
             }
             return;
         }
         operation.responded = operation.responded.with_node(from);
-        let has_one_value = held.tag != operation.version.tag || held.value == operation.version.value;
+        let has_one_value =
+            held.tag != operation.version.tag || held.value == operation.version.value;
         assert!(has_one_value, "a tag belongs to one value");
         if held.tag > operation.version.tag {
             (operation.version, operation.holders) = (held, NodeSet::EMPTY);
         }
         let register = self.registers.get(&operation.key);
-        let is_durable = from != self.id || register.is_none_or(|register| register.durable >= held.tag);
+        let is_durable =
+            from != self.id || register.is_none_or(|register| register.durable >= held.tag);
         if held.tag == operation.version.tag && is_durable {
             operation.holders = operation.holders.with_node(from);
         }
@@ -337,24 +468,40 @@ impl Abd {
     }
 
     fn complete_query_phase(&mut self, id: OperationId, ctx: &mut Context<Self>) {
-        let Some(operation) = self.operations.get_mut(&id) else { return };
-        assert!(operation.version.tag >= operation.min_tag, "a read quorum reports every completed write");
+        let Some(operation) = self.operations.get_mut(&id) else {
+            return;
+        };
+        assert!(
+            operation.version.tag >= operation.min_tag,
+            "a read quorum reports every completed write"
+        );
         match operation.request {
             // A node opens a session only if it can reach a read quorum.
-            AbdRequest::Open => return self.answer_client(id, AbdResponse::Opened(self.incarnation), ctx),
+            AbdRequest::Open => {
+                return self.answer_client(id, AbdResponse::Opened(self.incarnation), ctx);
+            }
             AbdRequest::Read { .. } => {
                 let is_empty = operation.version.tag == Tag::NONE;
-                let stores = self.config.write_back && !self.config.bugs.has_bug(Bug::ReadsWithoutWriteBack);
+                let stores =
+                    self.config.write_back && !self.config.bugs.has_bug(Bug::ReadsWithoutWriteBack);
                 if is_empty || !stores || self.config.is_write_quorum(operation.holders) {
                     return self.complete_operation(id, ctx);
                 }
             }
             AbdRequest::Write { key, value, .. } => {
-                // A concurrent write of this coordinator may have a higher tag than the read quorum reported.
-                let own = self.registers.get(&key).map_or(Tag::NONE, |register| register.latest.tag);
+                // A concurrent write of this coordinator may have a higher tag than the read quorum
+                // reported.
+                let own = self
+                    .registers
+                    .get(&key)
+                    .map_or(Tag::NONE, |register| register.latest.tag);
                 let highest = operation.version.tag.max(own);
                 let lacks_writer = self.config.bugs.has_bug(Bug::TagsWithoutWriter);
-                let writer = if lacks_writer { Incarnation::default() } else { self.incarnation };
+                let writer = if lacks_writer {
+                    Incarnation::default()
+                } else {
+                    self.incarnation
+                };
                 let tag = Tag::new(highest.tag_counter() + 1, writer);
                 let write = u64::from(operation.lane.0.0) << 32 | value as u64 & 0xffff_ffff;
                 ctx.observe(RegisterEvent::Tagged { key, tag, write });
@@ -362,7 +509,12 @@ impl Abd {
             }
         }
         (operation.is_storing, operation.resend_after) = (true, self.config.resend_after);
-        let ClientOperation { key, version, holders, .. } = *operation;
+        let ClientOperation {
+            key,
+            version,
+            holders,
+            ..
+        } = *operation;
         // The coordinator sends the version to the replicas without waiting for its own disk write.
         self.request_missing_responses(id, ctx);
         if !holders.contains(self.id) {
@@ -371,7 +523,13 @@ impl Abd {
     }
 
     fn on_store_acknowledgement(&mut self, from: NodeId, id: OperationId, ctx: &mut Context<Self>) {
-        let Some(operation) = self.operations.get_mut(&id).filter(|known| known.is_storing) else { return };
+        let Some(operation) = self
+            .operations
+            .get_mut(&id)
+            .filter(|known| known.is_storing)
+        else {
+            return;
+        };
         operation.holders = operation.holders.with_node(from);
         if self.config.is_write_quorum(operation.holders) {
             self.complete_operation(id, ctx);
@@ -379,34 +537,66 @@ impl Abd {
     }
 
     fn complete_operation(&mut self, id: OperationId, ctx: &mut Context<Self>) {
-        let Some(operation) = self.operations.get(&id) else { return };
-        let ClientOperation { request, key, version, .. } = *operation;
+        let Some(operation) = self.operations.get(&id) else {
+            return;
+        };
+        let ClientOperation {
+            request,
+            key,
+            version,
+            ..
+        } = *operation;
         let is_read = matches!(request, AbdRequest::Read { .. });
         if self.config.write_back || !is_read {
             let answered = self.answered.get_or_insert_with(key, Tag::default);
             *answered = version.tag.max(*answered);
-            ctx.observe(RegisterEvent::Answered { key, tag: version.tag });
+            ctx.observe(RegisterEvent::Answered {
+                key,
+                tag: version.tag,
+            });
         }
         let value = (version.tag != Tag::NONE).then_some(version.value);
-        let response = if is_read { AbdResponse::Value(value) } else { AbdResponse::Written };
+        let response = if is_read {
+            AbdResponse::Value(value)
+        } else {
+            AbdResponse::Written
+        };
         self.answer_client(id, response, ctx);
         ctx.report_moment(&moments::COMMITTED, None);
     }
 
     fn answer_client(&mut self, id: OperationId, response: AbdResponse, ctx: &mut Context<Self>) {
-        let Some(ClientOperation { lane, .. }) = self.operations.remove(&id) else { return };
+        let Some(ClientOperation { lane, .. }) = self.operations.remove(&id) else {
+            return;
+        };
         ctx.cancel_timer(Timer::Operation(id));
-        let Some(latest) = self.latest_requests.get_mut(&lane) else { return };
+        let Some(latest) = self.latest_requests.get_mut(&lane) else {
+            return;
+        };
         latest.response = Some(response);
         ctx.reply(lane.0, latest.number.0, response);
     }
 
     fn request_missing_responses(&self, operation: OperationId, ctx: &mut Context<Self>) {
-        let ClientOperation { key, version, holders, responded, is_storing, resend_after, .. } =
-            self.operations[&operation];
+        let ClientOperation {
+            key,
+            version,
+            holders,
+            responded,
+            is_storing,
+            resend_after,
+            ..
+        } = self.operations[&operation];
         let (responded, message) = match is_storing {
             false => (responded, Message::Query { operation, key }),
-            true => (holders, Message::Store { operation, key, version }),
+            true => (
+                holders,
+                Message::Store {
+                    operation,
+                    key,
+                    version,
+                },
+            ),
         };
         let missing = self.peers().filter(|node| !responded.contains(*node));
         missing.for_each(|node| ctx.send_now(node, message.clone()));
@@ -416,7 +606,10 @@ impl Abd {
     fn restore_version(&mut self, key: Key, version: Version) {
         let register = self.registers.entry(key).or_default();
         if version.tag > register.latest.tag {
-            *register = StoredRegister { latest: version, durable: version.tag };
+            *register = StoredRegister {
+                latest: version,
+                durable: version.tag,
+            };
         }
     }
 
@@ -429,7 +622,13 @@ impl Abd {
     }
 
     fn request_peer_state(&mut self, ctx: &mut Context<Self>) {
-        let NodeStatus::Recovering { copied, write: None } = self.status else { return };
+        let NodeStatus::Recovering {
+            copied,
+            write: None,
+        } = self.status
+        else {
+            return;
+        };
         let disk = self.disks.disk_generation(self.id);
         let missing = self.peers().filter(|node| !copied.contains(*node));
         missing.for_each(|node| ctx.send_now(node, Message::Recover { disk }));
@@ -443,40 +642,78 @@ impl Abd {
         }
         self.handle_disk_replacement(from, disk);
         ctx.persist(DiskRecord::Disk { node: from, disk });
-        let registers: Arc<[_]> = self.registers.iter().map(|(key, stored)| (*key, stored.latest)).collect();
-        ctx.send(from, Message::Everything { disk, registers, disks: self.disks.clone() });
+        let registers: Arc<[_]> = self
+            .registers
+            .iter()
+            .map(|(key, stored)| (*key, stored.latest))
+            .collect();
+        ctx.send(
+            from,
+            Message::Everything {
+                disk,
+                registers,
+                disks: self.disks.clone(),
+            },
+        );
     }
 
-    /// A node that lost its disk copies the state of a quorum, which contains every completed write.
+    /// A node that lost its disk copies the state of a quorum, which contains every completed
+    /// write.
     fn on_peer_state(&mut self, from: NodeId, message: &Message, ctx: &mut Context<Self>) {
-        let Message::Everything { disk, registers, disks } = message else { return };
-        let NodeStatus::Recovering { copied, write: None } = self.status else { return };
+        let Message::Everything {
+            disk,
+            registers,
+            disks,
+        } = message
+        else {
+            return;
+        };
+        let NodeStatus::Recovering {
+            copied,
+            write: None,
+        } = self.status
+        else {
+            return;
+        };
         if *disk != self.disks.disk_generation(self.id) {
             return;
         }
-        registers.iter().for_each(|(key, version)| self.restore_version(*key, *version));
-        disks.replaced_disks().for_each(|(node, disk)| self.handle_disk_replacement(node, disk));
+        registers
+            .iter()
+            .for_each(|(key, version)| self.restore_version(*key, *version));
+        disks
+            .replaced_disks()
+            .for_each(|(node, disk)| self.handle_disk_replacement(node, disk));
         let copied = copied.with_node(from);
         let mut write = None;
         if copied.len(self.config.nodes) >= self.config.max_quorum_size() {
             ctx.cancel_timer(Timer::Recovery);
-            let disks = self.disks.replaced_disks().map(|(node, disk)| DiskRecord::Disk { node, disk });
+            let disks = self
+                .disks
+                .replaced_disks()
+                .map(|(node, disk)| DiskRecord::Disk { node, disk });
             let stored = self.registers.iter();
-            let stored = stored.map(|(&key, register)| DiskRecord::Stored { key, version: register.latest });
+            let stored = stored.map(|(&key, register)| DiskRecord::Stored {
+                key,
+                version: register.latest,
+            });
             write = Some(ctx.compact(disks.chain(stored).chain([DiskRecord::Recovered]).collect()));
         }
         self.status = NodeStatus::Recovering { copied, write };
     }
 
     fn is_response_from_current_disk(&mut self, from: NodeId, disks: &ReplacedDisks) -> bool {
-        disks.replaced_disks().for_each(|(node, disk)| self.handle_disk_replacement(node, disk));
+        disks
+            .replaced_disks()
+            .for_each(|(node, disk)| self.handle_disk_replacement(node, disk));
         disks.disk_generation(from) == self.disks.disk_generation(from)
     }
 
     fn handle_disk_replacement(&mut self, node: NodeId, disk: u32) {
         if self.disks.record_new_disk(node, disk) {
             let operations = self.operations.values_mut();
-            operations.for_each(|operation| operation.holders = operation.holders.without_node(node));
+            operations
+                .for_each(|operation| operation.holders = operation.holders.without_node(node));
         }
     }
 }

@@ -27,7 +27,11 @@ pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
         idle: |_| None,
         // Without write-backs, a read may return an older value than an earlier read.
         promises: |settings| {
-            if settings.bool("write_back") == Some(false) { LINEARIZABLE_WRITES } else { LINEARIZABLE }
+            if settings.bool("write_back") == Some(false) {
+                LINEARIZABLE_WRITES
+            } else {
+                LINEARIZABLE
+            }
         },
         checks: concat_slices![RegisterMonitors::CHECKS, run::CHECKS],
         message_kinds: Message::KINDS,
@@ -37,14 +41,17 @@ pub(in crate::protocols) const PROTOCOL: Protocol = Protocol {
 };
 
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
-    let Some(nodes) = around.nodes else { return Vec::new() };
+    let Some(nodes) = around.nodes else {
+        return Vec::new();
+    };
     let config = AbdConfig::from_settings(settings, nodes, &[]);
     let mut problems = config.problems();
     if around.loses_all_messages() && config.max_quorum_size() > 1 {
         let message = "no operation can complete: every message between nodes is lost";
         problems.push(KeyProblem::new("loss", message));
     }
-    // If the coordinator of a session is unavailable, the client cannot write until its operation times out.
+    // If the coordinator of a session is unavailable, the client cannot write until its operation
+    // times out.
     let client_timeout = around.client_timeout.unwrap_or_default() + SimDuration::from_secs(1);
     problems.extend(around.check_recovery_time(config.max_retry_interval().max(client_timeout)));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
@@ -54,8 +61,16 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 fn declare_effects(config: &AbdConfig, effects: &mut Effects<'_>) {
     effects.require_reads([Bug::ReadsWithoutWriteBack]);
 
-    effects.require(config.write_back, "`write_back` is already false", [Bug::ReadsWithoutWriteBack]);
-    effects.require(config.nodes > 1, "a single node sends no messages", ["resend_after"]);
+    effects.require(
+        config.write_back,
+        "`write_back` is already false",
+        [Bug::ReadsWithoutWriteBack],
+    );
+    effects.require(
+        config.nodes > 1,
+        "a single node sends no messages",
+        ["resend_after"],
+    );
     effects.require_spare_disk(config.max_damaged_disks() > 0);
     effects.require_fault(&["replace", "bit_rot"], [Bug::Amnesia]);
 }
@@ -73,9 +88,14 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let write_log = WriteLog::default();
     Simulation::<Abd, _, _>::new(config)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(AbdService, &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            AbdService,
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .with_monitor(
-            RegisterMonitors::new(scenario.nodes, config.write_quorum).with_write_log(write_log.clone()),
+            RegisterMonitors::new(scenario.nodes, config.write_quorum)
+                .with_write_log(write_log.clone()),
         )
         .with_surviving_writes(move |state| list_surviving_writes(state, &write_log))
         .with_model_name(ModelName::Register)
@@ -90,7 +110,14 @@ pub struct AbdService;
 
 impl Service<Abd> for AbdService {
     fn offer(&self, op: Operation, _: i64, _: SimTime) -> Operation {
-        if let Operation::Cas { key, new: value, .. } = op { Operation::Write { key, value } } else { op }
+        if let Operation::Cas {
+            key, new: value, ..
+        } = op
+        {
+            Operation::Write { key, value }
+        } else {
+            op
+        }
     }
 
     fn open(&self, operation: Operation) -> Option<AbdRequest> {
@@ -101,7 +128,11 @@ impl Service<Abd> for AbdService {
         let session = Incarnation(session);
         match operation {
             Operation::Read { key } => AbdRequest::Read { key },
-            Operation::Write { key, value } => AbdRequest::Write { session, key, value },
+            Operation::Write { key, value } => AbdRequest::Write {
+                session,
+                key,
+                value,
+            },
             _ => unreachable!("clients of registers offer reads and writes only"),
         }
     }
@@ -128,8 +159,18 @@ mod tests {
     #[test]
     fn clients_replace_cas_with_write() {
         let adapt = |drawn| AbdService.offer(drawn, 1, SimTime::ZERO);
-        let (read, write) = (Operation::Read { key: 1 }, Operation::Write { key: 1, value: 9 });
+        let (read, write) = (
+            Operation::Read { key: 1 },
+            Operation::Write { key: 1, value: 9 },
+        );
         assert_eq!([adapt(read), adapt(write)], [read, write]);
-        assert_eq!(adapt(Operation::Cas { key: 1, old: 8, new: 9 }), write);
+        assert_eq!(
+            adapt(Operation::Cas {
+                key: 1,
+                old: 8,
+                new: 9
+            }),
+            write
+        );
     }
 }

@@ -72,8 +72,10 @@ impl TestNode {
         (kind, earlier): (BootKind, u64),
         records: Vec<Result<DiskRecord, Damaged>>,
     ) -> TestNode {
-        let journal: Vec<DiskRecord> =
-            records.iter().filter_map(|record| record.as_ref().ok().copied()).collect();
+        let journal: Vec<DiskRecord> = records
+            .iter()
+            .filter_map(|record| record.as_ref().ok().copied())
+            .collect();
         let durable = journal.len();
         let mut host = RecordingHost {
             id: NodeId(id),
@@ -100,7 +102,12 @@ impl TestNode {
         self.host.journal.truncate(self.durable);
         let earlier = u64::from(self.abd.incarnation.0 >> 6) + 1;
         let records = self.host.journal.into_iter().map(Ok).collect();
-        TestNode::start_node(self.abd.config, self.host.id.0, (BootKind::Restart, earlier), records)
+        TestNode::start_node(
+            self.abd.config,
+            self.host.id.0,
+            (BootKind::Restart, earlier),
+            records,
+        )
     }
 
     fn receive_message(&mut self, from: u32, message: Message) -> Vec<(u32, Message, SendTiming)> {
@@ -117,7 +124,8 @@ impl TestNode {
     ) -> Vec<(u32, Message, SendTiming)> {
         self.host.sent.clear();
         let ctx = &mut self.host;
-        self.abd.on_request(ClientId(client), RequestId(number), request, ctx);
+        self.abd
+            .on_request(ClientId(client), RequestId(number), request, ctx);
         std::mem::take(&mut self.host.sent)
     }
 
@@ -137,7 +145,11 @@ impl TestNode {
     }
 
     fn take_responses(&mut self) -> Vec<AbdResponse> {
-        self.host.replies.drain(..).map(|(_, response)| response).collect()
+        self.host
+            .replies
+            .drain(..)
+            .map(|(_, response)| response)
+            .collect()
     }
 
     fn complete_client_write(&mut self, number: u64, value: i64) {
@@ -154,7 +166,10 @@ impl TestNode {
     }
 
     fn latest_operation(&self) -> OperationId {
-        OperationId { incarnation: self.abd.incarnation, number: self.abd.started_operations }
+        OperationId {
+            incarnation: self.abd.incarnation,
+            number: self.abd.started_operations,
+        }
     }
 
     fn stored_version(&self) -> Version {
@@ -165,27 +180,47 @@ impl TestNode {
 const READ: AbdRequest = AbdRequest::Read { key: KEY };
 
 fn new_write_request(session: Incarnation, value: i64) -> AbdRequest {
-    AbdRequest::Write { session, key: KEY, value }
+    AbdRequest::Write {
+        session,
+        key: KEY,
+        value,
+    }
 }
 
 const fn create_version(counter: u64, node: u32, value: i64) -> Version {
-    Version { tag: Tag::new(counter, Incarnation::new(NodeId(node), 0)), value }
+    Version {
+        tag: Tag::new(counter, Incarnation::new(NodeId(node), 0)),
+        value,
+    }
 }
 
 fn new_query_response(operation: OperationId, version: Version) -> Message {
-    Message::Held { operation, version, disks: ReplacedDisks::default() }
+    Message::Held {
+        operation,
+        version,
+        disks: ReplacedDisks::default(),
+    }
 }
 
 fn new_store_acknowledgement(operation: OperationId) -> Message {
-    Message::Stored { operation, disks: ReplacedDisks::default() }
+    Message::Stored {
+        operation,
+        disks: ReplacedDisks::default(),
+    }
 }
 
 fn config_with_planted_bug(bug: Bug) -> AbdConfig {
-    AbdConfig { bugs: AbdBugs::from_bug(bug), ..five_node_config() }
+    AbdConfig {
+        bugs: AbdBugs::from_bug(bug),
+        ..five_node_config()
+    }
 }
 
 fn find_receivers(sent: &[(u32, Message, SendTiming)], is: impl Fn(&Message) -> bool) -> Vec<u32> {
-    sent.iter().filter(|(_, message, _)| is(message)).map(|(to, ..)| *to).collect()
+    sent.iter()
+        .filter(|(_, message, _)| is(message))
+        .map(|(to, ..)| *to)
+        .collect()
 }
 
 fn is_query_message(message: &Message) -> bool {
@@ -205,7 +240,10 @@ fn read_takes_one_round_if_a_write_quorum_has_its_value() {
     node.receive_message(
         1,
         Message::Store {
-            operation: OperationId { incarnation: Incarnation(1), number: 1 },
+            operation: OperationId {
+                incarnation: Incarnation(1),
+                number: 1,
+            },
             key: KEY,
             version: OLD,
         },
@@ -214,20 +252,34 @@ fn read_takes_one_round_if_a_write_quorum_has_its_value() {
     let sent = node.send_request(1, 1, READ);
     assert_eq!(find_receivers(&sent, is_query_message), [1, 2, 3, 4]);
     let operation = node.latest_operation();
-    assert!(node.receive_message(3, new_query_response(operation, OLD)).is_empty());
+    assert!(
+        node.receive_message(3, new_query_response(operation, OLD))
+            .is_empty()
+    );
     node.receive_message(3, new_query_response(operation, OLD));
     assert!(node.take_responses().is_empty());
-    assert!(node.receive_message(4, new_query_response(operation, OLD)).is_empty(), "no write-back");
+    assert!(
+        node.receive_message(4, new_query_response(operation, OLD))
+            .is_empty(),
+        "no write-back"
+    );
     assert_eq!(node.take_responses(), [AbdResponse::Value(Some(30))]);
     assert!(node.host.timers.is_empty());
 }
 
 #[test]
 fn read_of_an_empty_register_needs_no_write_back() {
-    let config = AbdConfig { read_quorum: 2, write_quorum: 4, ..five_node_config() };
+    let config = AbdConfig {
+        read_quorum: 2,
+        write_quorum: 4,
+        ..five_node_config()
+    };
     let mut node = TestNode::start_node_with_config(config);
     node.send_request(1, 1, READ);
-    node.receive_message(1, new_query_response(node.latest_operation(), Version::default()));
+    node.receive_message(
+        1,
+        new_query_response(node.latest_operation(), Version::default()),
+    );
     assert_eq!(node.take_responses(), [AbdResponse::Value(None)]);
 }
 
@@ -238,7 +290,11 @@ fn read_stores_its_value_on_a_write_quorum() {
     let operation = node.latest_operation();
     node.receive_message(1, new_query_response(operation, OLD));
     let sent = node.receive_message(2, new_query_response(operation, NEW));
-    assert_eq!(find_receivers(&sent, is_store_message), [1, 3, 4], "node 2 already stores the value");
+    assert_eq!(
+        find_receivers(&sent, is_store_message),
+        [1, 3, 4],
+        "node 2 already stores the value"
+    );
     assert!(
         sent.iter().all(|(.., when)| *when == SendTiming::Now),
         "the messages do not wait for the node's own disk"
@@ -254,14 +310,20 @@ fn read_stores_its_value_on_a_write_quorum() {
 #[test]
 fn regular_register_needs_no_write_back() {
     for config in [
-        AbdConfig { write_back: false, ..five_node_config() },
+        AbdConfig {
+            write_back: false,
+            ..five_node_config()
+        },
         config_with_planted_bug(Bug::ReadsWithoutWriteBack),
     ] {
         let mut node = TestNode::start_node_with_config(config);
         node.send_request(1, 1, READ);
         let operation = node.latest_operation();
         node.receive_message(1, new_query_response(operation, OLD));
-        assert!(node.receive_message(2, new_query_response(operation, NEW)).is_empty());
+        assert!(
+            node.receive_message(2, new_query_response(operation, NEW))
+                .is_empty()
+        );
         assert_eq!(node.take_responses(), [AbdResponse::Value(Some(40))]);
     }
 }
@@ -270,12 +332,16 @@ fn regular_register_needs_no_write_back() {
 #[test]
 #[should_panic(expected = "a read quorum reports every completed write")]
 fn read_without_write_back_is_followed_by_an_older_value() {
-    let mut node = TestNode::start_node_with_config(config_with_planted_bug(Bug::ReadsWithoutWriteBack));
+    let mut node =
+        TestNode::start_node_with_config(config_with_planted_bug(Bug::ReadsWithoutWriteBack));
     for (number, [first, second]) in [(1, [1, 2]), (2, [1, 3])] {
         node.send_request(1, number, READ);
         let operation = node.latest_operation();
         node.receive_message(first, new_query_response(operation, OLD));
-        node.receive_message(second, new_query_response(operation, if second == 2 { NEW } else { OLD }));
+        node.receive_message(
+            second,
+            new_query_response(operation, if second == 2 { NEW } else { OLD }),
+        );
     }
 }
 
@@ -283,11 +349,15 @@ fn read_without_write_back_is_followed_by_an_older_value() {
 #[test]
 #[should_panic(expected = "a tag belongs to one value")]
 fn tags_without_writer_belong_to_two_values() {
-    let mut node = TestNode::start_node_with_config(config_with_planted_bug(Bug::TagsWithoutWriter));
+    let mut node =
+        TestNode::start_node_with_config(config_with_planted_bug(Bug::TagsWithoutWriter));
     node.complete_client_write(1, 10);
     let tag = node.stored_version().tag;
     node.send_request(1, 2, READ);
-    node.receive_message(3, new_query_response(node.latest_operation(), Version { tag, value: 30 }));
+    node.receive_message(
+        3,
+        new_query_response(node.latest_operation(), Version { tag, value: 30 }),
+    );
 }
 
 #[test]
@@ -316,7 +386,8 @@ fn new_tag_exceeds_all_tags_of_a_read_quorum() {
 
 #[test]
 fn planted_bug_counts_late_responses() {
-    let mut node = TestNode::start_node_with_config(config_with_planted_bug(Bug::CountsLateAnswers));
+    let mut node =
+        TestNode::start_node_with_config(config_with_planted_bug(Bug::CountsLateAnswers));
     node.send_request(1, 1, new_write_request(node.abd.incarnation, 50));
     let operation = node.latest_operation();
     for from in 1..=4 {
@@ -331,7 +402,11 @@ fn concurrent_writes_have_different_tags() {
     let tags = |config| {
         let mut node = TestNode::start_node_with_config(config);
         let mut start = |client| {
-            node.send_request(client, 1, new_write_request(node.abd.incarnation, i64::from(client)));
+            node.send_request(
+                client,
+                1,
+                new_write_request(node.abd.incarnation, i64::from(client)),
+            );
             node.latest_operation()
         };
         let operations = [start(1), start(2)];
@@ -342,14 +417,21 @@ fn concurrent_writes_have_different_tags() {
             node.stored_version().tag
         })
     };
-    assert_eq!(tags(five_node_config()), [create_version(4, 0, 0).tag, create_version(5, 0, 0).tag]);
+    assert_eq!(
+        tags(five_node_config()),
+        [create_version(4, 0, 0).tag, create_version(5, 0, 0).tag]
+    );
 }
 
 /// After a crash, other nodes can hold the tag of a write that node 0 lost.
 #[test]
 fn restarted_node_reuses_no_tag() {
     let tag = |node: &mut TestNode, number| {
-        node.send_request(1, number, new_write_request(node.abd.incarnation, number as i64));
+        node.send_request(
+            1,
+            number,
+            new_write_request(node.abd.incarnation, number as i64),
+        );
         for from in [1, 2] {
             node.receive_message(from, new_query_response(node.latest_operation(), OLD));
         }
@@ -358,20 +440,47 @@ fn restarted_node_reuses_no_tag() {
     let mut node = TestNode::new();
     let first = tag(&mut node, 1);
     let mut node = node.restart_node();
-    assert_eq!(node.stored_version(), Version::default(), "the write was not durable");
+    assert_eq!(
+        node.stored_version(),
+        Version::default(),
+        "the write was not durable"
+    );
     let second = tag(&mut node, 2);
-    assert!(first != second && first.tag_counter() == second.tag_counter(), "{first:?} {second:?}");
+    assert!(
+        first != second && first.tag_counter() == second.tag_counter(),
+        "{first:?} {second:?}"
+    );
 }
 
 #[test]
 fn replica_reports_only_durable_versions() {
     let mut node = TestNode::new();
-    let operation = OperationId { incarnation: Incarnation(1), number: 1 };
-    let store = |version| Message::Store { operation, key: KEY, version };
-    let when =
-        |sent: Vec<(u32, Message, SendTiming)>| sent.into_iter().map(|(.., when)| when).collect::<Vec<_>>();
-    assert_eq!(when(node.receive_message(1, store(NEW))), [SendTiming::Durable]);
-    assert_eq!(when(node.receive_message(1, Message::Query { operation, key: KEY })), [SendTiming::Durable]);
+    let operation = OperationId {
+        incarnation: Incarnation(1),
+        number: 1,
+    };
+    let store = |version| Message::Store {
+        operation,
+        key: KEY,
+        version,
+    };
+    let when = |sent: Vec<(u32, Message, SendTiming)>| {
+        sent.into_iter().map(|(.., when)| when).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        when(node.receive_message(1, store(NEW))),
+        [SendTiming::Durable]
+    );
+    assert_eq!(
+        when(node.receive_message(
+            1,
+            Message::Query {
+                operation,
+                key: KEY
+            }
+        )),
+        [SendTiming::Durable]
+    );
     assert_eq!(
         when(node.receive_message(1, Message::Query { operation, key: 8 })),
         [SendTiming::Now],
@@ -393,7 +502,10 @@ fn coordinator_resends_to_unresponsive_replicas() {
     node.send_request(1, 1, new_write_request(node.abd.incarnation, 50));
     let operation = node.latest_operation();
     node.receive_message(3, new_query_response(operation, OLD));
-    assert_eq!(find_receivers(&node.fire_timer(), is_query_message), [1, 2, 4]);
+    assert_eq!(
+        find_receivers(&node.fire_timer(), is_query_message),
+        [1, 2, 4]
+    );
     assert_eq!(node.host.timers[0].1, SimDuration::from_ms(100));
     node.receive_message(1, new_query_response(operation, OLD));
     node.receive_message(4, new_store_acknowledgement(operation));
@@ -402,7 +514,10 @@ fn coordinator_resends_to_unresponsive_replicas() {
         SimDuration::from_ms(50),
         "the second phase starts with the initial interval"
     );
-    assert_eq!(find_receivers(&node.fire_timer(), is_store_message), [1, 2, 3]);
+    assert_eq!(
+        find_receivers(&node.fire_timer(), is_store_message),
+        [1, 2, 3]
+    );
     for _ in 0..9 {
         node.fire_timer();
     }
@@ -412,11 +527,23 @@ fn coordinator_resends_to_unresponsive_replicas() {
 #[test]
 fn session_opens_after_responses_from_a_read_quorum() {
     let mut node = TestNode::new();
-    assert_eq!(find_receivers(&node.send_request(1, 1, AbdRequest::Open), is_query_message), [1, 2, 3, 4]);
-    node.receive_message(1, new_query_response(node.latest_operation(), Version::default()));
+    assert_eq!(
+        find_receivers(&node.send_request(1, 1, AbdRequest::Open), is_query_message),
+        [1, 2, 3, 4]
+    );
+    node.receive_message(
+        1,
+        new_query_response(node.latest_operation(), Version::default()),
+    );
     assert!(node.take_responses().is_empty());
-    node.receive_message(2, new_query_response(node.latest_operation(), Version::default()));
-    assert_eq!(node.take_responses(), [AbdResponse::Opened(node.abd.incarnation)]);
+    node.receive_message(
+        2,
+        new_query_response(node.latest_operation(), Version::default()),
+    );
+    assert_eq!(
+        node.take_responses(),
+        [AbdResponse::Opened(node.abd.incarnation)]
+    );
 }
 
 #[test]
@@ -424,12 +551,21 @@ fn retried_write_takes_effect_once() {
     let mut node = TestNode::new();
     node.complete_client_write(1, 10);
     let tag = node.stored_version().tag;
-    assert!(node.send_request(1, 1, new_write_request(node.abd.incarnation, 10)).is_empty());
-    assert_eq!((node.take_responses(), node.stored_version().tag), (vec![AbdResponse::Written], tag));
+    assert!(
+        node.send_request(1, 1, new_write_request(node.abd.incarnation, 10))
+            .is_empty()
+    );
+    assert_eq!(
+        (node.take_responses(), node.stored_version().tag),
+        (vec![AbdResponse::Written], tag)
+    );
     let second = new_write_request(node.abd.incarnation, 20);
     assert!(!node.send_request(1, 2, second).is_empty());
     assert!(node.send_request(1, 2, second).is_empty());
-    assert!(node.send_request(1, 1, new_write_request(node.abd.incarnation, 10)).is_empty());
+    assert!(
+        node.send_request(1, 1, new_write_request(node.abd.incarnation, 10))
+            .is_empty()
+    );
     assert!(node.send_request(1, 2, AbdRequest::Open).is_empty());
     assert!(node.take_responses().is_empty());
 }
@@ -439,16 +575,26 @@ fn retried_write_takes_effect_once() {
 fn restarted_coordinator_rejects_writes_of_old_sessions() {
     let mut node = TestNode::new();
     let other = Incarnation::new(NodeId(3), 2);
-    assert!(node.send_request(1, 1, new_write_request(other, 10)).is_empty());
+    assert!(
+        node.send_request(1, 1, new_write_request(other, 10))
+            .is_empty()
+    );
     assert_eq!(node.take_responses(), [AbdResponse::Elsewhere(NodeId(3))]);
     let session = node.abd.incarnation;
     node.complete_client_write(1, 10);
     let mut node = node.restart_node();
-    assert!(node.send_request(1, 1, new_write_request(session, 10)).is_empty());
+    assert!(
+        node.send_request(1, 1, new_write_request(session, 10))
+            .is_empty()
+    );
     assert_eq!(node.take_responses(), [AbdResponse::SessionEnded]);
-    let mut node = TestNode::start_node_with_config(config_with_planted_bug(Bug::RepeatsUnderNewTag));
+    let mut node =
+        TestNode::start_node_with_config(config_with_planted_bug(Bug::RepeatsUnderNewTag));
     assert_eq!(
-        find_receivers(&node.send_request(1, 1, new_write_request(other, 10)), is_query_message),
+        find_receivers(
+            &node.send_request(1, 1, new_write_request(other, 10)),
+            is_query_message
+        ),
         [1, 2, 3, 4]
     );
 }
@@ -474,7 +620,14 @@ fn failed_sync_stops_the_node() {
     node.abd.on_durable(Ticket(0), failed, &mut node.host);
     assert!(!node.abd.takes_part() && node.host.timers.is_empty());
     assert!(
-        node.receive_message(1, Message::Query { operation: node.latest_operation(), key: KEY }).is_empty()
+        node.receive_message(
+            1,
+            Message::Query {
+                operation: node.latest_operation(),
+                key: KEY
+            }
+        )
+        .is_empty()
     );
     assert!(node.send_request(1, 2, READ).is_empty());
 }
@@ -488,29 +641,61 @@ fn new_state_message(disk: u32, registers: &[(Key, Version)], disks: &[(u32, u32
     disks.iter().for_each(|(node, disk)| {
         known.record_new_disk(NodeId(*node), *disk);
     });
-    Message::Everything { disk, registers: Arc::from(registers), disks: known }
+    Message::Everything {
+        disk,
+        registers: Arc::from(registers),
+        disks: known,
+    }
 }
 
 #[test]
 fn node_with_a_replaced_disk_copies_state_from_other_nodes() {
     let mut node = start_node_with_replaced_disk(five_node_config());
-    let query =
-        Message::Query { operation: OperationId { incarnation: Incarnation(1), number: 1 }, key: KEY };
+    let query = Message::Query {
+        operation: OperationId {
+            incarnation: Incarnation(1),
+            number: 1,
+        },
+        key: KEY,
+    };
     assert_eq!(
-        find_receivers(&node.host.sent, |message| matches!(message, Message::Recover { disk: 1 })),
+        find_receivers(&node.host.sent, |message| matches!(
+            message,
+            Message::Recover { disk: 1 }
+        )),
         [1, 2, 3, 4]
     );
     assert!(!node.abd.takes_part() && node.receive_message(1, query.clone()).is_empty());
     node.receive_message(
         1,
-        new_state_message(1, &[(KEY, create_version(3, 1, 30)), (8, create_version(1, 1, 1))], &[]),
+        new_state_message(
+            1,
+            &[
+                (KEY, create_version(3, 1, 30)),
+                (8, create_version(1, 1, 1)),
+            ],
+            &[],
+        ),
     );
     node.receive_message(1, new_state_message(1, &[], &[]));
     node.receive_message(2, new_state_message(0, &[], &[]));
-    assert_eq!(find_receivers(&node.fire_timer(), |_| true), [2, 3, 4], "node 1 has already responded");
-    node.receive_message(2, new_state_message(1, &[(KEY, create_version(4, 2, 40))], &[(4, 6)]));
-    node.receive_message(3, new_state_message(1, &[(KEY, create_version(2, 1, 20))], &[]));
-    assert!(!node.abd.takes_part(), "the copied state is not durable yet");
+    assert_eq!(
+        find_receivers(&node.fire_timer(), |_| true),
+        [2, 3, 4],
+        "node 1 has already responded"
+    );
+    node.receive_message(
+        2,
+        new_state_message(1, &[(KEY, create_version(4, 2, 40))], &[(4, 6)]),
+    );
+    node.receive_message(
+        3,
+        new_state_message(1, &[(KEY, create_version(2, 1, 20))], &[]),
+    );
+    assert!(
+        !node.abd.takes_part(),
+        "the copied state is not durable yet"
+    );
     node.sync_disk();
     assert!(node.abd.takes_part() && node.host.timers.is_empty());
     assert_eq!(node.stored_version(), create_version(4, 2, 40));
@@ -522,7 +707,10 @@ fn node_with_a_replaced_disk_copies_state_from_other_nodes() {
     let node = TestNode::start_node(five_node_config(), 0, (BootKind::Replacement, 2), records);
     assert!(node.abd.takes_part());
     assert_eq!(
-        (node.stored_version(), node.abd.disks.disk_generation(NodeId(0))),
+        (
+            node.stored_version(),
+            node.abd.disks.disk_generation(NodeId(0))
+        ),
         (create_version(4, 2, 40), 1)
     );
 }
@@ -530,8 +718,13 @@ fn node_with_a_replaced_disk_copies_state_from_other_nodes() {
 #[test]
 fn only_corrupt_records_require_recovery() {
     let start = |damaged| {
-        let records =
-            vec![Ok(DiskRecord::Stored { key: KEY, version: create_version(3, 1, 30) }), Err(damaged)];
+        let records = vec![
+            Ok(DiskRecord::Stored {
+                key: KEY,
+                version: create_version(3, 1, 30),
+            }),
+            Err(damaged),
+        ];
         TestNode::start_node(five_node_config(), 0, (BootKind::Restart, 1), records)
     };
     assert!(!start(Damaged::Corrupt).abd.takes_part());
@@ -561,9 +754,15 @@ fn acknowledgements_from_a_replaced_disk_do_not_count() {
     };
     let mut disks = ReplacedDisks::default();
     disks.record_new_disk(NodeId(1), 1);
-    let reports_new_disk =
-        Message::Stored { operation: OperationId { incarnation: Incarnation(0), number: 1 }, disks };
-    let reported = responses_after(&|node, _| drop(node.receive_message(2, reports_new_disk.clone())));
+    let reports_new_disk = Message::Stored {
+        operation: OperationId {
+            incarnation: Incarnation(0),
+            number: 1,
+        },
+        disks,
+    };
+    let reported =
+        responses_after(&|node, _| drop(node.receive_message(2, reports_new_disk.clone())));
     let announced = responses_after(&|node, operation| {
         let sent = node.receive_message(1, Message::Recover { disk: 1 });
         assert!(
@@ -575,7 +774,10 @@ fn acknowledgements_from_a_replaced_disk_do_not_count() {
     let same_disk = responses_after(&|node, operation| {
         drop(node.receive_message(2, new_store_acknowledgement(operation)));
     });
-    assert_eq!((reported, announced, same_disk), (vec![], vec![], vec![AbdResponse::Written]));
+    assert_eq!(
+        (reported, announced, same_disk),
+        (vec![], vec![], vec![AbdResponse::Written])
+    );
 }
 
 #[test]
@@ -584,7 +786,8 @@ fn list_of_replaced_disks_survives_restart() {
     node.receive_message(1, Message::Recover { disk: 4 });
     node.sync_disk();
     assert!(
-        node.receive_message(1, Message::Recover { disk: 3 }).is_empty(),
+        node.receive_message(1, Message::Recover { disk: 3 })
+            .is_empty(),
         "disk 3 has been replaced by disk 4"
     );
     assert_eq!(node.restart_node().abd.disks.disk_generation(NodeId(1)), 4);

@@ -1,7 +1,7 @@
 //! Backs up and restores all records while clients write, like `asbackup` and `asrestore`.
 //!
-//! A backup scans one partition after another, so it shows no single point in time. A restore writes one record
-//! after another, and the history contains these writes.
+//! A backup scans one partition after another, so it shows no single point in time. A restore
+//! writes one record after another, and the history contains these writes.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -16,10 +16,12 @@ use crate::history::{Event, Function, Kind, Value};
 use crate::process::RequestId;
 use crate::workload::{Answer, WorkloadConfig};
 
-/// Attempt `n` to restore a record adds `n` times this number to the value, because the measures need unique values.
+/// Attempt `n` to restore a record adds `n` times this number to the value, because the measures
+/// need unique values.
 const RESTORE_MARK: i64 = 1_000_000_000_000;
 
-/// The process numbers of client `c` of `n` are `c + i * n`. In the workload, `i` stays below this number.
+/// The process numbers of client `c` of `n` are `c + i * n`. In the workload, `i` stays below this
+/// number.
 pub(super) const FIRST_TOOL_PROCESS: u64 = 1 << 32;
 
 pub(super) fn find_backed_up_value(restored: i64) -> i64 {
@@ -71,7 +73,12 @@ impl BackupTool {
         progress.borrow_mut().scans_left = layout.partitions.len() as u64;
         BackupTool {
             progress: Rc::clone(progress),
-            commands: layout.partitions.iter().copied().map(Command::Scan).collect(),
+            commands: layout
+                .partitions
+                .iter()
+                .copied()
+                .map(Command::Scan)
+                .collect(),
             is_pending: false,
             requests: 0,
             restore_at: config.restore_at.map(|at| SimTime::ZERO + at),
@@ -84,7 +91,9 @@ impl BackupTool {
     /// Gives up the pending command, if any, and sends the first remaining command.
     pub(super) fn on_timer(&mut self, router: &mut Router, ctx: &mut ClientCtx) {
         self.end_request(Kind::Info, ctx);
-        let Some(command) = self.commands.front_mut() else { return };
+        let Some(command) = self.commands.front_mut() else {
+            return;
+        };
         if let Command::Restore { value, .. } = command {
             let Some(start) = self.restore_at else { return };
             if ctx.now() < start {
@@ -95,11 +104,21 @@ impl BackupTool {
         let command = *command;
         (self.is_pending, self.requests) = (true, self.requests + 1);
         self.record(Kind::Invoke, ctx);
-        router.send(NodeId(0), RequestId::from_lane_and_number(Self::LANE, self.requests), command, ctx);
+        router.send(
+            NodeId(0),
+            RequestId::from_lane_and_number(Self::LANE, self.requests),
+            command,
+            ctx,
+        );
         ctx.set_timer(BACKUP, self.timeout);
     }
 
-    pub(super) fn on_response(&mut self, response: Response, router: &mut Router, ctx: &mut ClientCtx) {
+    pub(super) fn on_response(
+        &mut self,
+        response: Response,
+        router: &mut Router,
+        ctx: &mut ClientCtx,
+    ) {
         if !self.is_pending {
             return;
         }
@@ -109,14 +128,22 @@ impl BackupTool {
                 let mut progress = self.progress.borrow_mut();
                 (progress.scans_left, progress.last_scan) = (progress.scans_left - 1, ctx.now());
                 progress.writes_left += self.restore_at.map_or(0, |_| records.len() as u64);
-                self.commands.extend(records.iter().map(|&(key, record)| Command::Restore {
-                    key,
-                    value: record.value,
-                    generation: record.generation,
-                }));
+                self.commands
+                    .extend(records.iter().map(|&(key, record)| Command::Restore {
+                        key,
+                        value: record.value,
+                        generation: record.generation,
+                    }));
             }
             Response::Done(answer) => {
-                self.end_request(if matches!(answer, Answer::Written) { Kind::Ok } else { Kind::Fail }, ctx);
+                self.end_request(
+                    if matches!(answer, Answer::Written) {
+                        Kind::Ok
+                    } else {
+                        Kind::Fail
+                    },
+                    ctx,
+                );
                 let mut progress = self.progress.borrow_mut();
                 (progress.writes_left, progress.last_write) = (progress.writes_left - 1, ctx.now());
             }
@@ -136,9 +163,22 @@ impl BackupTool {
     }
 
     fn record(&self, kind: Kind, ctx: &mut ClientCtx) {
-        let Some(&Command::Restore { key, value, .. }) = self.commands.front() else { return };
+        let Some(&Command::Restore { key, value, .. }) = self.commands.front() else {
+            return;
+        };
         let process = (FIRST_TOOL_PROCESS + self.requests) * self.clients;
-        let (key, value, time) = (Some(Value::Int(key.into())), Value::Int(value), Some(ctx.now()));
-        ctx.record(Event { process, kind, f: Function::Write, key, value, time });
+        let (key, value, time) = (
+            Some(Value::Int(key.into())),
+            Value::Int(value),
+            Some(ctx.now()),
+        );
+        ctx.record(Event {
+            process,
+            kind,
+            f: Function::Write,
+            key,
+            value,
+            time,
+        });
     }
 }

@@ -1,10 +1,12 @@
 //! Derives the masters and the migrations of a partition from the versions of all members.
 //!
-//! Every member computes the same [`Plan`] from the same versions. AP follows `partition_balance.c`.
+//! Every member computes the same [`Plan`] from the same versions. AP follows
+//! `partition_balance.c`.
 //!
-//! **Why SC is safe.** A write commits only on all replicas of its cluster, and a node rejects the writes of
-//! earlier clusters once it has reported its versions. Each rule of availability ensures that the cluster
-//! contains a replica of every earlier regime that could still commit, and a replica with every committed write:
+//! **Why SC is safe.** A write commits only on all replicas of its cluster, and a node rejects the
+//! writes of earlier clusters once it has reported its versions. Each rule of availability ensures
+//! that the cluster contains a replica of every earlier regime that could still commit, and a
+//! replica with every committed write:
 //!
 //! | rule | reason |
 //! |---|---|
@@ -12,8 +14,8 @@
 //! | all roster replicas are present | every set of replicas contains a roster replica |
 //! | a majority with a roster replica, or half with the roster master | a member is a full replica of the latest regime |
 //!
-//! Any two such clusters share a node, so their regimes are ordered. A node that may have lost data evades: it
-//! counts as missing until migrations have restored all replicas.
+//! Any two such clusters share a node, so their regimes are ordered. A node that may have lost data
+//! evades: it counts as missing until migrations have restored all replicas.
 
 use super::config::{Bug, Config};
 use super::layout::Layout;
@@ -25,7 +27,8 @@ use crate::base::NodeId;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(super) struct Version {
     pub(super) content: Content,
-    /// In AP, full versions with the same lineage have the same records, and subsets have some of them.
+    /// In AP, full versions with the same lineage have the same records, and subsets have some of
+    /// them.
     pub(super) lineage: (ClusterKey, u8),
     /// The regime of the last rebalance in which the partition was available.
     pub(super) regime: u32,
@@ -47,7 +50,10 @@ pub(super) enum Content {
 impl Version {
     /// The version of a node without data.
     pub(super) fn dropped(self) -> Self {
-        Version { promised: self.promised, ..Version::default() }
+        Version {
+            promised: self.promised,
+            ..Version::default()
+        }
     }
 }
 
@@ -80,7 +86,12 @@ impl Census {
         version: &impl Fn(NodeId) -> Version,
     ) -> Option<NodeSet> {
         let full = find_full_replicas(config, self.with_data, self.latest_regime, version);
-        let is_available = is_available(config, layout, index, [members, members - self.evading, full]);
+        let is_available = is_available(
+            config,
+            layout,
+            index,
+            [members, members - self.evading, full],
+        );
         (is_available || config.has_bug(Bug::IgnoresRoster)).then_some(full)
     }
 }
@@ -129,23 +140,43 @@ impl Plan {
         census: Census,
         version: &impl Fn(NodeId) -> Version,
     ) -> Option<Self> {
-        let Census { with_data, evading, .. } = census;
+        let Census {
+            with_data, evading, ..
+        } = census;
         let order = layout.list_succession(index, members);
         let replicas = layout.select_replicas(&order);
         let empty = replicas - with_data;
         let (working_master, duplicates, full, substitutes) = if config.is_consistent() {
             let full = census.apply_rules(config, layout, index, members, version)?;
             let first_full = order.iter().copied().find(|node| full.contains(*node));
-            let duplicates = if first_full.is_some() { NodeSet::EMPTY } else { with_data.without(order[0]) };
-            (first_full.unwrap_or(order[0]), duplicates, full, replicas - layout.roster_replicas(index))
+            let duplicates = if first_full.is_some() {
+                NodeSet::EMPTY
+            } else {
+                with_data.without(order[0])
+            };
+            (
+                first_full.unwrap_or(order[0]),
+                duplicates,
+                full,
+                replicas - layout.roster_replicas(index),
+            )
         } else {
             let Some(master) = choose_available_master(&order, version) else {
                 return Some(Plan::settled(replicas, order[0]));
             };
             let full = with_data.filter(|node| version(node).content == Content::Full);
-            (master, find_duplicates(&order, master, version), full, empty)
+            (
+                master,
+                find_duplicates(&order, master, version),
+                full,
+                empty,
+            )
         };
-        let immigrants = if duplicates.is_empty() { replicas - full.with(working_master) } else { replicas };
+        let immigrants = if duplicates.is_empty() {
+            replicas - full.with(working_master)
+        } else {
+            replicas
+        };
         let witnesses = (with_data | evading) - replicas;
         Some(Plan {
             replicas,
@@ -190,8 +221,12 @@ impl Plan {
         let content = match is_replica || is_master {
             false if self.immigrants.is_empty() => return old.dropped(),
             false if old.content == Content::Nothing => return old,
-            // In AP, a master is full by definition, and so is each duplicate within its own lineage.
-            _ if has_duplicates && !config.is_consistent() && (is_master || old.content == Content::Full) => {
+            // In AP, a master is full by definition, and so is each duplicate within its own
+            // lineage.
+            _ if has_duplicates
+                && !config.is_consistent()
+                && (is_master || old.content == Content::Full) =>
+            {
                 Content::Full
             }
             true if !has_duplicates && !self.immigrants.contains(node) => Content::Full,
@@ -200,7 +235,14 @@ impl Plan {
         let is_evading = content == Content::Subset
             && (old.is_evading || !config.is_consistent() && old.content == Content::Nothing);
         let family = if has_duplicates { node.0 as u8 + 1 } else { 0 };
-        Version { content, lineage: (key, family), regime, promised: old.promised, is_master, is_evading }
+        Version {
+            content,
+            lineage: (key, family),
+            regime,
+            promised: old.promised,
+            is_master,
+            is_evading,
+        }
     }
 }
 
@@ -211,7 +253,11 @@ fn find_full_replicas(
     latest: u32,
     version: &impl Fn(NodeId) -> Version,
 ) -> NodeSet {
-    let min_content = if config.has_bug(Bug::TrustsPartialReplica) { Content::Subset } else { Content::Full };
+    let min_content = if config.has_bug(Bug::TrustsPartialReplica) {
+        Content::Subset
+    } else {
+        Content::Full
+    };
     nodes.filter(|node| version(node).content >= min_content && version(node).regime >= latest)
 }
 
@@ -223,32 +269,56 @@ fn is_available(
 ) -> bool {
     let (roster, roster_replicas) = (layout.roster.len(), layout.roster_replicas(index));
     let is_majority = trusted.len() * 2 > roster;
-    let is_supermajority =
-        roster - trusted.len() < config.replication_factor && (is_majority || members == layout.roster);
+    let is_supermajority = roster - trusted.len() < config.replication_factor
+        && (is_majority || members == layout.roster);
     let has_quorum = is_majority && !(trusted & roster_replicas).is_empty()
         || trusted.len() * 2 == roster && trusted.contains(layout.roster_master(index));
     members.len() >= config.replication_factor
-        && (is_supermajority || trusted.contains_all(roster_replicas) || has_quorum && !full.is_empty())
+        && (is_supermajority
+            || trusted.contains_all(roster_replicas)
+            || has_quorum && !full.is_empty())
 }
 
-/// The first previous master stays, unless an earlier node has the same records. Otherwise the best version wins.
-fn choose_available_master(order: &[NodeId], version: &impl Fn(NodeId) -> Version) -> Option<NodeId> {
-    let mut with_data = order.iter().copied().filter(|node| version(*node).content != Content::Nothing);
-    match with_data.clone().map(version).find(|version| version.is_master) {
+/// The first previous master stays, unless an earlier node has the same records. Otherwise the best
+/// version wins.
+fn choose_available_master(
+    order: &[NodeId],
+    version: &impl Fn(NodeId) -> Version,
+) -> Option<NodeId> {
+    let mut with_data = order
+        .iter()
+        .copied()
+        .filter(|node| version(*node).content != Content::Nothing);
+    match with_data
+        .clone()
+        .map(version)
+        .find(|version| version.is_master)
+    {
         Some(master) => with_data.find(|node| {
             (version(*node).lineage, version(*node).content) == (master.lineage, master.content)
         }),
-        None => {
-            with_data.min_by_key(|node| (version(*node).is_evading, version(*node).content != Content::Full))
-        }
+        None => with_data.min_by_key(|node| {
+            (
+                version(*node).is_evading,
+                version(*node).content != Content::Full,
+            )
+        }),
     }
 }
 
 /// Selects one node of each other lineage, and every subset of a lineage without a full version.
-fn find_duplicates(order: &[NodeId], master: NodeId, version: &impl Fn(NodeId) -> Version) -> NodeSet {
+fn find_duplicates(
+    order: &[NodeId],
+    master: NodeId,
+    version: &impl Fn(NodeId) -> Version,
+) -> NodeSet {
     let (mut lineages, mut duplicates) = (Vec::new(), NodeSet::EMPTY);
     for content in [Content::Full, Content::Subset] {
-        for &node in [master].iter().chain(order).filter(|node| version(**node).content == content) {
+        for &node in [master]
+            .iter()
+            .chain(order)
+            .filter(|node| version(**node).content == content)
+        {
             if !lineages.contains(&version(node).lineage) {
                 duplicates = duplicates.with(node);
                 lineages.extend((content == Content::Full).then(|| version(node).lineage));
@@ -266,11 +336,19 @@ mod tests {
     use crate::base::keys::Settings;
 
     fn create_config(nodes: u32, mode: Mode) -> Config {
-        Config { mode, ..Config::from_settings(&Settings::default(), nodes, &[]) }
+        Config {
+            mode,
+            ..Config::from_settings(&Settings::default(), nodes, &[])
+        }
     }
 
     fn create_version(content: Content, key: u64, is_master: bool) -> Version {
-        Version { content, lineage: (ClusterKey(key), 0), is_master, ..Version::default() }
+        Version {
+            content,
+            lineage: (ClusterKey(key), 0),
+            is_master,
+            ..Version::default()
+        }
     }
 
     fn create_plan(
@@ -281,21 +359,30 @@ mod tests {
         version: impl Fn(NodeId) -> Version,
     ) -> Option<Plan> {
         let mut census = Census::default();
-        members.iter().for_each(|node| census.add(node, &version(node)));
+        members
+            .iter()
+            .for_each(|node| census.add(node, &version(node)));
         Plan::new(config, layout, index, members, census, &version)
     }
 
     /// Returns the mean percentage of available partitions for each number of members.
     fn check_all_subclusters(nodes: u32) -> Vec<usize> {
-        let (config, layout) =
-            (create_config(nodes, Mode::Consistent), Layout::new(nodes, 2, Racks::modulo(nodes, 1), None));
+        let (config, layout) = (
+            create_config(nodes, Mode::Consistent),
+            Layout::new(nodes, 2, Racks::modulo(nodes, 1), None),
+        );
         let mut counts = vec![(0, 0); nodes as usize];
         for subset in 1..1_u32 << nodes {
             let members = layout.roster.filter(|node| subset >> node.0 & 1 == 1);
             for index in 0..PARTITIONS {
                 let order = layout.list_succession(index, layout.roster);
-                let content =
-                    |node| if order[..2].contains(&node) { Content::Full } else { Content::Nothing };
+                let content = |node| {
+                    if order[..2].contains(&node) {
+                        Content::Full
+                    } else {
+                        Content::Nothing
+                    }
+                };
                 let plan = create_plan(&config, &layout, index, members, |node| {
                     create_version(content(node), 1, false)
                 });
@@ -308,7 +395,10 @@ mod tests {
                 (*available, *all) = (*available + usize::from(expected), *all + 1);
             }
         }
-        counts.iter().map(|(available, all)| available * 100 / all).collect()
+        counts
+            .iter()
+            .map(|(available, all)| available * 100 / all)
+            .collect()
     }
 
     #[test]
@@ -320,21 +410,40 @@ mod tests {
     /// Partition 0 has the succession list n2, n0, n1, n4, n3.
     #[test]
     fn available_mode_selects_masters_and_duplicates() {
-        let (config, layout) =
-            (create_config(5, Mode::Available), Layout::new(5, 2, Racks::modulo(5, 1), None));
+        let (config, layout) = (
+            create_config(5, Mode::Available),
+            Layout::new(5, 2, Racks::modulo(5, 1), None),
+        );
         let plan = |members, versions: [Version; 3]| {
             let version = |node: NodeId| versions.get(node.index()).copied().unwrap_or_default();
             let plan = create_plan(&config, &layout, 0, members, version).unwrap();
-            format!("{} {:?} {:?}", plan.working_master, plan.duplicates, plan.immigrants)
+            format!(
+                "{} {:?} {:?}",
+                plan.working_master, plan.duplicates, plan.immigrants
+            )
         };
-        let (full, none) =
-            (|key, is_master| create_version(Content::Full, key, is_master), Version::default());
-        assert_eq!(plan(layout.roster, [full(1, false), none, full(1, true)]), "n2 [] []");
+        let (full, none) = (
+            |key, is_master| create_version(Content::Full, key, is_master),
+            Version::default(),
+        );
+        assert_eq!(
+            plan(layout.roster, [full(1, false), none, full(1, true)]),
+            "n2 [] []"
+        );
         let after_crash = layout.roster.without(NodeId(2));
-        assert_eq!(plan(after_crash, [full(1, false), none, none]), "n0 [] [n1]");
+        assert_eq!(
+            plan(after_crash, [full(1, false), none, none]),
+            "n0 [] [n1]"
+        );
         let restarted = create_version(Content::Subset, 1, false);
-        assert_eq!(plan(layout.roster, [full(2, true), full(2, false), restarted]), "n0 [n2] [n0, n2]");
+        assert_eq!(
+            plan(layout.roster, [full(2, true), full(2, false), restarted]),
+            "n0 [n2] [n0, n2]"
+        );
         let served_alone = full(3, true);
-        assert_eq!(plan(layout.roster, [full(2, true), full(2, false), served_alone]), "n2 [n0] [n0, n2]");
+        assert_eq!(
+            plan(layout.roster, [full(2, true), full(2, false), served_alone]),
+            "n2 [n0] [n0, n2]"
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! An Aerospike client: a `ServiceClient` that routes its requests with a partition map.
 //!
-//! The client asks every node for its partitions once in each `tend_interval`, so its map may be old. The
-//! client repeats reads and rejected writes until `clients.timeout`. It never repeats a write that is in doubt.
+//! The client asks every node for its partitions once in each `tend_interval`, so its map may be
+//! old. The client repeats reads and rejected writes until `clients.timeout`. It never repeats a
+//! write that is in doubt.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -53,26 +54,50 @@ impl AerospikeClient {
             rollbacks: rollbacks.clone(),
             clients: workload.clients.into(),
         };
-        ServiceClient::all(CommandService { delete_one_in: config.delete_one_in }, workload, config.nodes)
-            .into_iter()
-            .enumerate()
-            .map(create)
-            .collect()
+        ServiceClient::all(
+            CommandService {
+                delete_one_in: config.delete_one_in,
+            },
+            workload,
+            config.nodes,
+        )
+        .into_iter()
+        .enumerate()
+        .map(create)
+        .collect()
     }
 }
 
 impl Client<Aerospike> for AerospikeClient {
     fn start(&mut self, ctx: &mut ClientCtx) {
-        let phase = ctx.random().between(1, self.router.config.tend_interval.as_ns());
+        let phase = ctx
+            .random()
+            .between(1, self.router.config.tend_interval.as_ns());
         ctx.set_timer(TEND, SimDuration::from_ns(phase));
-        if let Some(at) = self.router.config.backup_at.filter(|_| self.backup.is_some()) {
+        if let Some(at) = self
+            .router
+            .config
+            .backup_at
+            .filter(|_| self.backup.is_some())
+        {
             ctx.set_timer(BACKUP, at);
         }
-        self.workload.start(&mut RoutingContext { ctx, router: &mut self.router });
+        self.workload.start(&mut RoutingContext {
+            ctx,
+            router: &mut self.router,
+        });
     }
 
-    fn on_response(&mut self, from: NodeId, id: RequestId, response: Response, ctx: &mut ClientCtx) {
-        let Some((asked, response)) = self.router.on_response(from, id, response, ctx) else { return };
+    fn on_response(
+        &mut self,
+        from: NodeId,
+        id: RequestId,
+        response: Response,
+        ctx: &mut ClientCtx,
+    ) {
+        let Some((asked, response)) = self.router.on_response(from, id, response, ctx) else {
+            return;
+        };
         self.rollbacks.record(self.clients, ctx);
         match &mut self.backup {
             Some(backup) if id.lane() == BackupTool::LANE => {
@@ -82,7 +107,10 @@ impl Client<Aerospike> for AerospikeClient {
                 asked,
                 id,
                 response,
-                &mut RoutingContext { ctx, router: &mut self.router },
+                &mut RoutingContext {
+                    ctx,
+                    router: &mut self.router,
+                },
             ),
         }
     }
@@ -93,18 +121,28 @@ impl Client<Aerospike> for AerospikeClient {
             (BACKUP, Some(backup)) => backup.on_timer(&mut self.router, ctx),
             _ => {
                 let timer = ClientTimer(timer.0 - OWN_TIMERS);
-                self.workload.on_timer(timer, &mut RoutingContext { ctx, router: &mut self.router });
+                self.workload.on_timer(
+                    timer,
+                    &mut RoutingContext {
+                        ctx,
+                        router: &mut self.router,
+                    },
+                );
             }
         }
     }
 
     fn on_extra_time(&mut self, ctx: &mut ClientCtx) {
-        // The figures of the backup and the rollbacks are shared with the caller, and end with the run.
+        // The figures of the backup and the rollbacks are shared with the caller, and end with the
+        // run.
         self.backup = None;
         self.rollbacks = Rollbacks::default();
         ctx.cancel_timer(BACKUP);
 
-        self.workload.on_extra_time(&mut RoutingContext { ctx, router: &mut self.router });
+        self.workload.on_extra_time(&mut RoutingContext {
+            ctx,
+            router: &mut self.router,
+        });
     }
 }
 
@@ -158,22 +196,56 @@ impl Router {
         };
         let map = (0..layout.partitions.len()).map(owner).collect();
         let connections = vec![Connection::default(); config.nodes as usize];
-        Router { config, layout, map, connections, attempts: BTreeMap::new(), attempt_count: 0 }
+        Router {
+            config,
+            layout,
+            map,
+            connections,
+            attempts: BTreeMap::new(),
+            attempt_count: 0,
+        }
     }
 
-    pub(super) fn send(&mut self, asked: NodeId, id: RequestId, command: Command, ctx: &mut ClientCtx) {
-        let previous = self.attempts.get_mut(&id.lane()).filter(|attempt| attempt.id == id);
+    pub(super) fn send(
+        &mut self,
+        asked: NodeId,
+        id: RequestId,
+        command: Command,
+        ctx: &mut ClientCtx,
+    ) {
+        let previous = self
+            .attempts
+            .get_mut(&id.lane())
+            .filter(|attempt| attempt.id == id);
         if let Some(attempt) = previous.filter(|attempt| attempt.is_write && attempt.is_pending) {
             attempt.asked = asked;
             return;
         }
         let owner = self.map[self.layout.index_of(command.partition())].node;
         self.attempt_count += 1;
-        let (number, is_write, is_pending) = (self.attempt_count, command.is_write(), owner.is_some());
-        self.attempts.insert(id.lane(), Attempt { id, number, is_write, is_pending, asked });
+        let (number, is_write, is_pending) =
+            (self.attempt_count, command.is_write(), owner.is_some());
+        self.attempts.insert(
+            id.lane(),
+            Attempt {
+                id,
+                number,
+                is_write,
+                is_pending,
+                asked,
+            },
+        );
         if let Some(owner) = owner {
             let incarnation = self.connections[owner.index()].serial.0;
-            ctx.send(owner, id, Request::Execute { command, attempt: number, incarnation });
+            ctx.send(
+                owner,
+                id,
+                Request::Execute {
+                    command,
+                    attempt: number,
+                    incarnation,
+                },
+            );
         }
     }
 
@@ -190,11 +262,15 @@ impl Router {
                 self.update_map(from, *serial, claims.as_deref());
                 return None;
             }
-            Response::ConnectionReset => ctx.send(from, RequestId::default(), Request::Tend { known: None }),
+            Response::ConnectionReset => {
+                ctx.send(from, RequestId::default(), Request::Tend { known: None })
+            }
             _ => {}
         }
-        let current =
-            self.attempts.get_mut(&id.lane()).filter(|attempt| attempt.id == id && attempt.is_pending)?;
+        let current = self
+            .attempts
+            .get_mut(&id.lane())
+            .filter(|attempt| attempt.id == id && attempt.is_pending)?;
         match response {
             Response::Rejected { attempt, .. } if attempt != current.number => return None,
             Response::ConnectionReset if !current.is_write => return None,
@@ -207,9 +283,13 @@ impl Router {
         ctx.set_timer(TEND, self.config.tend_interval);
         for node in self.layout.roster.iter() {
             if self.connections[node.index()].failed_polls == MAX_FAILED_POLLS {
-                self.map.iter_mut().for_each(|owner| owner.node = owner.node.filter(|owner| *owner != node));
+                self.map
+                    .iter_mut()
+                    .for_each(|owner| owner.node = owner.node.filter(|owner| *owner != node));
                 // The removed node may have replaced the claims of other nodes.
-                self.connections.iter_mut().for_each(|connection| connection.has_map = false);
+                self.connections
+                    .iter_mut()
+                    .for_each(|connection| connection.has_map = false);
             }
             let connection = &mut self.connections[node.index()];
             connection.failed_polls = connection.failed_polls.saturating_add(1);
@@ -218,24 +298,38 @@ impl Router {
         }
     }
 
-    /// An entry stays until another node claims the partition. In SC, a claim needs at least the known regime.
+    /// An entry stays until another node claims the partition. In SC, a claim needs at least the
+    /// known regime.
     fn update_map(&mut self, from: NodeId, serial: Serial, claims: Option<&[(PartitionId, u32)]>) {
         let connection = &mut self.connections[from.index()];
         connection.failed_polls = 0;
-        let Some(claims) = claims.filter(|_| serial >= connection.serial) else { return };
+        let Some(claims) = claims.filter(|_| serial >= connection.serial) else {
+            return;
+        };
         (connection.serial, connection.has_map) = (serial, true);
         for &(partition, regime) in claims {
             let owner = &mut self.map[self.layout.index_of(partition)];
-            // A cluster that has lost all disks starts with low regimes. Operators then restart their clients.
-            let is_reset =
-                owner.ignored_claims >= MAX_FAILED_POLLS && !self.config.has_bug(Bug::KeepsLostRegime);
+            // A cluster that has lost all disks starts with low regimes. Operators then restart
+            // their clients.
+            let is_reset = owner.ignored_claims >= MAX_FAILED_POLLS
+                && !self.config.has_bug(Bug::KeepsLostRegime);
             if regime >= owner.regime || is_reset || !self.config.is_consistent() {
-                *owner = Owner { node: Some(from), regime, serial, ignored_claims: 0 };
+                *owner = Owner {
+                    node: Some(from),
+                    regime,
+                    serial,
+                    ignored_claims: 0,
+                };
                 continue;
             }
-            let is_claimed =
-                owner.node.is_some_and(|node| self.connections[node.index()].serial == owner.serial);
-            owner.ignored_claims = if is_claimed { 0 } else { owner.ignored_claims.saturating_add(1) };
+            let is_claimed = owner
+                .node
+                .is_some_and(|node| self.connections[node.index()].serial == owner.serial);
+            owner.ignored_claims = if is_claimed {
+                0
+            } else {
+                owner.ignored_claims.saturating_add(1)
+            };
             self.connections[from.index()].has_map = false;
         }
     }
@@ -261,7 +355,11 @@ impl Service<Aerospike> for CommandService {
 
     /// The router sets the attempt and the incarnation.
     fn request(&self, _: u32, _: u32, operation: Operation) -> Request {
-        Request::Execute { command: Command::from_operation(operation), attempt: 0, incarnation: 0 }
+        Request::Execute {
+            command: Command::from_operation(operation),
+            attempt: 0,
+            incarnation: 0,
+        }
     }
 
     fn reply(&self, response: Response) -> Reply {
@@ -281,7 +379,9 @@ struct RoutingContext<'a, 'b> {
 
 impl ClientHost<Aerospike> for RoutingContext<'_, '_> {
     fn send(&mut self, to: NodeId, id: RequestId, request: Request) {
-        let Request::Execute { command, .. } = request else { return self.ctx.send(to, id, request) };
+        let Request::Execute { command, .. } = request else {
+            return self.ctx.send(to, id, request);
+        };
         self.router.send(to, id, command, self.ctx);
     }
 

@@ -1,13 +1,15 @@
 //! Decides the members of a cluster, at most once in each quantum (`clustering.c`).
 //!
-//! The principal is the member with the highest id. It drops failed members, admits orphans, and dissolves its
-//! cluster if it can join a larger one. The decision uses a variant of Paxos that is **not safe**:
+//! The principal is the member with the highest id. It drops failed members, admits orphans, and
+//! dissolves its cluster if it can join a larger one. The decision uses a variant of Paxos that is
+//! **not safe**:
 //!
 //! - A promise returns no accepted value, so two proposers can decide overlapping clusters.
 //! - The prepare phase needs a majority of the proposed members, not of the roster.
 //! - The accept phase needs all proposed members, so one silent node fails the round.
 //!
-//! The next quantum repairs a wrong decision. The exchange keeps it harmless, because it needs every member.
+//! The next quantum repairs a wrong decision. The exchange keeps it harmless, because it needs
+//! every member.
 
 use super::config::{Config, RESEND_TICKS};
 use super::heartbeat::Heartbeats;
@@ -82,7 +84,9 @@ impl Clustering {
             if proposal.age > self.quantum / 2 {
                 let is_decided = proposal.sequence == self.learned;
                 if !is_decided {
-                    ctx.observe(Event::RoundTimedOut { members: proposal.members });
+                    ctx.observe(Event::RoundTimedOut {
+                        members: proposal.members,
+                    });
                 }
                 self.proposal = None;
             } else if proposal.age.is_multiple_of(RESEND_TICKS) {
@@ -106,12 +110,17 @@ impl Clustering {
 
     fn start_quantum(&mut self, heartbeats: &mut Heartbeats, ctx: &mut Ctx) {
         let neighbours = heartbeats.list_neighbours(self.id);
-        let in_cluster = |key| neighbours.filter(|node| heartbeats.pulse_of(node).cluster.key == key);
+        let in_cluster =
+            |key| neighbours.filter(|node| heartbeats.pulse_of(node).cluster.key == key);
         let joiners = std::mem::take(&mut self.join_requests) & in_cluster(Cluster::ORPHAN.key);
         let Some(principal) = self.cluster.principal() else {
             let has_join_expired = self.ticks_since_change > self.quantum * 5 / 2;
             if has_join_expired || self.choose_join_target(heartbeats).is_none() {
-                self.propose(heartbeats.find_clique(self.id, joiners.with(self.id)), heartbeats, ctx);
+                self.propose(
+                    heartbeats.find_clique(self.id, joiners.with(self.id)),
+                    heartbeats,
+                    ctx,
+                );
             }
             return;
         };
@@ -122,7 +131,8 @@ impl Clustering {
         if remaining.highest() != Some(self.id) {
             return;
         }
-        let members = heartbeats.admit(self.id, heartbeats.find_clique(self.id, remaining), joiners);
+        let members =
+            heartbeats.admit(self.id, heartbeats.find_clique(self.id, remaining), joiners);
         if members != self.cluster.members || remaining != members || self.needs_recluster {
             self.propose(members, heartbeats, ctx);
         } else if self
@@ -149,19 +159,25 @@ impl Clustering {
             neighbours.contains_all(*members)
                 && heartbeats.find_clique(self.id, *members | nodes) == *members | nodes
         };
-        clusters.filter(is_joinable).max_by_key(|members| rank(*members))
+        clusters
+            .filter(is_joinable)
+            .max_by_key(|members| rank(*members))
     }
 
-    /// An orphan joins an existing cluster. If there is none, the orphan with the highest id forms one.
+    /// An orphan joins an existing cluster. If there is none, the orphan with the highest id forms
+    /// one.
     fn choose_join_target(&self, heartbeats: &Heartbeats) -> Option<NodeId> {
         if let Some(members) = self.find_joinable_cluster(NodeSet::of(self.id), heartbeats) {
             return members.highest();
         }
         let neighbours = heartbeats.list_neighbours(self.id);
-        // The principal of a cluster may have failed or restarted. The highest remaining member then takes over.
-        let members = neighbours.filter(|node| heartbeats.pulse_of(node).cluster.members.contains(self.id));
+        // The principal of a cluster may have failed or restarted. The highest remaining member
+        // then takes over.
+        let members =
+            neighbours.filter(|node| heartbeats.pulse_of(node).cluster.members.contains(self.id));
         members.highest().or_else(|| {
-            let orphans = neighbours.filter(|node| heartbeats.pulse_of(node).cluster == Cluster::ORPHAN);
+            let orphans =
+                neighbours.filter(|node| heartbeats.pulse_of(node).cluster == Cluster::ORPHAN);
             orphans.highest().filter(|highest| *highest > self.id)
         })
     }
@@ -172,35 +188,65 @@ impl Clustering {
 
     fn propose(&mut self, members: NodeSet, heartbeats: &mut Heartbeats, ctx: &mut Ctx) {
         let sequence = Sequence(heartbeats.read_hybrid_clock(ctx.now()), self.id);
-        debug_assert!(sequence > self.promised, "the hybrid clock has seen every promised round");
+        debug_assert!(
+            sequence > self.promised,
+            "the hybrid clock has seen every promised round"
+        );
         (self.promised, self.accepted) = (sequence, Some(sequence));
         let acceptances = vec![(self.id, self.incarnation)];
-        self.proposal =
-            Some(Proposal { sequence, members, promises: NodeSet::of(self.id), acceptances, age: 0 });
+        self.proposal = Some(Proposal {
+            sequence,
+            members,
+            promises: NodeSet::of(self.id),
+            acceptances,
+            age: 0,
+        });
         self.send_proposal(ctx);
     }
 
     /// Sends the message of the current phase. The proposer learns the decision at once.
     fn send_proposal(&mut self, ctx: &mut Ctx) {
-        let Some(proposal) = &self.proposal else { return };
+        let Some(proposal) = &self.proposal else {
+            return;
+        };
         let (sequence, missing) = (proposal.sequence, proposal.list_missing_acceptors());
         if !proposal.is_prepared() {
             let silent = proposal.members - proposal.promises;
-            return silent.iter().for_each(|node| send(node, ClusteringMessage::PaxosPrepare(sequence), ctx));
+            return silent
+                .iter()
+                .for_each(|node| send(node, ClusteringMessage::PaxosPrepare(sequence), ctx));
         }
         if !missing.is_empty() {
-            return missing.iter().for_each(|node| send(node, ClusteringMessage::PaxosAccept(sequence), ctx));
+            return missing
+                .iter()
+                .for_each(|node| send(node, ClusteringMessage::PaxosAccept(sequence), ctx));
         }
-        let hash = mix_bits(mix_bits(sequence.0.as_ns()) ^ (self.incarnation << 8 | u64::from(self.id.0)));
-        let cluster = Cluster { key: ClusterKey(hash >> 16 | 1 << 47), members: proposal.members };
+        let hash =
+            mix_bits(mix_bits(sequence.0.as_ns()) ^ (self.incarnation << 8 | u64::from(self.id.0)));
+        let cluster = Cluster {
+            key: ClusterKey(hash >> 16 | 1 << 47),
+            members: proposal.members,
+        };
         for &(node, incarnation) in &proposal.acceptances[1..] {
-            send(node, ClusteringMessage::PaxosLearn { sequence, cluster, incarnation }, ctx);
+            send(
+                node,
+                ClusteringMessage::PaxosLearn {
+                    sequence,
+                    cluster,
+                    incarnation,
+                },
+                ctx,
+            );
         }
         self.learn(sequence, cluster);
     }
 
     fn learn(&mut self, sequence: Sequence, cluster: Cluster) {
-        if self.accepted.take_if(|accepted| *accepted == sequence).is_some() {
+        if self
+            .accepted
+            .take_if(|accepted| *accepted == sequence)
+            .is_some()
+        {
             (self.cluster, self.learned) = (cluster, sequence);
             (self.ticks_since_change, self.needs_recluster) = (0, false);
         }
@@ -228,11 +274,19 @@ impl Clustering {
             PaxosAccept(sequence) => {
                 self.promise(sequence, heartbeats);
                 self.accepted = Some(sequence).filter(|sequence| *sequence > self.learned);
-                send(from, PaxosAccepted { sequence, incarnation: self.incarnation }, ctx);
+                send(
+                    from,
+                    PaxosAccepted {
+                        sequence,
+                        incarnation: self.incarnation,
+                    },
+                    ctx,
+                );
             }
             PaxosPromise(sequence) => {
-                if let Some(proposal) =
-                    self.find_proposal(sequence).filter(|proposal| !proposal.is_prepared())
+                if let Some(proposal) = self
+                    .find_proposal(sequence)
+                    .filter(|proposal| !proposal.is_prepared())
                 {
                     proposal.promises = proposal.promises.with(from);
                     if proposal.is_prepared() {
@@ -240,8 +294,12 @@ impl Clustering {
                     }
                 }
             }
-            PaxosAccepted { sequence, incarnation } => {
-                let is_new = |proposal: &&mut Proposal| proposal.list_missing_acceptors().contains(from);
+            PaxosAccepted {
+                sequence,
+                incarnation,
+            } => {
+                let is_new =
+                    |proposal: &&mut Proposal| proposal.list_missing_acceptors().contains(from);
                 if let Some(proposal) = self.find_proposal(sequence).filter(is_new) {
                     proposal.acceptances.push((from, incarnation));
                     if proposal.list_missing_acceptors().is_empty() {
@@ -249,8 +307,15 @@ impl Clustering {
                     }
                 }
             }
-            PaxosNack(sequence) => drop(self.proposal.take_if(|proposal| proposal.sequence == sequence)),
-            PaxosLearn { sequence, cluster, incarnation } if incarnation == self.incarnation => {
+            PaxosNack(sequence) => drop(
+                self.proposal
+                    .take_if(|proposal| proposal.sequence == sequence),
+            ),
+            PaxosLearn {
+                sequence,
+                cluster,
+                incarnation,
+            } if incarnation == self.incarnation => {
                 self.learn(sequence, cluster);
             }
             PaxosLearn { .. } => {}
@@ -263,7 +328,9 @@ impl Clustering {
     }
 
     fn find_proposal(&mut self, sequence: Sequence) -> Option<&mut Proposal> {
-        self.proposal.as_mut().filter(|proposal| proposal.sequence == sequence)
+        self.proposal
+            .as_mut()
+            .filter(|proposal| proposal.sequence == sequence)
     }
 }
 

@@ -82,8 +82,14 @@ choices! {
 }
 
 const HOUR: SimDuration = SimDuration::from_secs(3_600);
-const INTERVAL: KeyKind = KeyKind::Duration { min: SimDuration::from_ms(10), max: HOUR };
-const DELAY: KeyKind = KeyKind::Duration { min: SimDuration::ZERO, max: SimDuration::from_secs(1_000_000) };
+const INTERVAL: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ms(10),
+    max: HOUR,
+};
+const DELAY: KeyKind = KeyKind::Duration {
+    min: SimDuration::ZERO,
+    max: SimDuration::from_secs(1_000_000),
+};
 
 settings! {
     /// The settings of a node and of the clients.
@@ -91,77 +97,80 @@ settings! {
     pub(super) struct Config {
         /// Number of nodes in the roster.
         pub(super) nodes: u32 => nodes;
-        /// With "sc" (strong consistency), at most one side of a split serves a partition. With "ap", every
-        /// side serves all partitions, and a merge discards conflicting writes. The value must be the same on
-        /// all nodes.
+        /// With "sc" (strong consistency), at most one side of a split serves a partition. With
+        /// "ap", every side serves all partitions, and a merge discards conflicting writes. The
+        /// value must be the same on all nodes.
         pub(super) mode: Mode = "sc";
-        /// Number of replicas of each partition, including the master. The default is 2, or 1 with a single
-        /// node.
+        /// Number of replicas of each partition, including the master. The default is 2, or 1 with
+        /// a single node.
         pub(super) replication_factor: u32 = nodes.min(2), KeyKind::count(1..=128, "replicas");
-        /// Number of racks. Node i is in rack i modulo `racks`. The replicas of a partition are in different
-        /// racks if possible. The value must be the same on all nodes.
+        /// Number of racks. Node i is in rack i modulo `racks`. The replicas of a partition are in
+        /// different racks if possible. The value must be the same on all nodes.
         pub(super) racks: u32 = 1, KeyKind::count(1..=128, "racks");
-        /// If true, each place of `[topology]` is a rack, and `racks` must not be set. The value must be the
-        /// same on all nodes.
+        /// If true, each place of `[topology]` is a rack, and `racks` must not be set. The value
+        /// must be the same on all nodes.
         pub(super) racks_from_topology: bool = false;
-        /// If true, the nodes balance and migrate all 4,096 partitions. If false, they skip the partitions
-        /// that contain no key of the clients, which makes runs faster and migrations shorter. The value must
-        /// be the same on all nodes.
+        /// If true, the nodes balance and migrate all 4,096 partitions. If false, they skip the
+        /// partitions that contain no key of the clients, which makes runs faster and migrations
+        /// shorter. The value must be the same on all nodes.
         pub(super) all_partitions: bool = false;
-        /// Interval between the heartbeats of a node. All other timeouts of a node are rounded up to half of
-        /// this interval.
+        /// Interval between the heartbeats of a node. All other timeouts of a node are rounded up
+        /// to half of this interval.
         pub(super) heartbeat_interval: SimDuration = "150ms", INTERVAL;
         /// Number of missed heartbeats after which a node counts as failed.
         pub(super) heartbeat_timeout: u64 = 10, KeyKind::count(3..=1_000, "heartbeats");
         /// Time after which a master gives up a transaction. A write is then in doubt.
         pub(super) transaction_timeout: SimDuration = "1s", KeyKind::TIMEOUT;
-        /// If true, a node syncs each record before it acknowledges the record. If false, a crash loses the
-        /// records since the last flush, and SC does not trust the restarted node.
+        /// If true, a node syncs each record before it acknowledges the record. If false, a crash
+        /// loses the records since the last flush, and SC does not trust the restarted node.
         pub(super) commit_to_device: bool = true;
         /// Interval at which a node writes its records to the disk, if `commit_to_device` is false.
         pub(super) flush_interval: SimDuration = "1s", KeyKind::TIMEOUT;
         /// In AP, selects the version of a record that survives a merge: the one with the higher
-        /// "generation", or the one with the later "last-update-time". The value must be the same on all
-        /// nodes.
+        /// "generation", or the one with the later "last-update-time". The value must be the same
+        /// on all nodes.
         pub(super) conflict_resolution: ConflictResolution = "generation";
-        /// In AP, the master responds to a write after "all" replicas have stored it, or after only the
-        /// "master" has. The value must be the same on all nodes.
+        /// In AP, the master responds to a write after "all" replicas have stored it, or after only
+        /// the "master" has. The value must be the same on all nodes.
         pub(super) commit_level: CommitLevel = "all";
-        /// In AP, a read uses the master's record ("one"), or first asks "all" duplicates. The value must be
-        /// the same on all nodes.
+        /// In AP, a read uses the master's record ("one"), or first asks "all" duplicates. The
+        /// value must be the same on all nodes.
         pub(super) read_mode_ap: ReadModeAp = "one";
-        /// In SC, "linearize" makes the replicas confirm the master's regime for each read. With "session", a
-        /// replaced master can return stale values. The value must be the same on all nodes.
+        /// In SC, "linearize" makes the replicas confirm the master's regime for each read. With
+        /// "session", a replaced master can return stale values. The value must be the same on all
+        /// nodes.
         pub(super) read_mode_sc: ReadModeSc = "linearize";
         /// Maximum number of partitions that a node sends at the same time.
         pub(super) migrate_threads: usize = 1, KeyKind::count(1..=100, "migrations");
         /// Maximum number of partitions that a node receives at the same time.
         pub(super) migrate_max_incoming: usize = 4, KeyKind::count(1..=256, "migrations");
-        /// Time from a rebalance to the first migration to a node that only substitutes for a missing
-        /// replica. In AP, the delay applies to every node without data of the partition.
+        /// Time from a rebalance to the first migration to a node that only substitutes for a
+        /// missing replica. In AP, the delay applies to every node without data of the partition.
         pub(super) migrate_fill_delay: SimDuration = "0s", DELAY;
         /// Rate of one migration.
         pub(super) migrate_rate: u64 = 50_000_000, KeyKind::count(1_000..=1_000_000_000_000, "bytes per second");
         /// Size of a record in a migration. The value must be the same on all nodes.
         pub(super) record_size: u64 = 1_000, KeyKind::count(1..=8_388_608, "bytes");
-        /// Number of further records in each partition, which clients never use. These records only make
-        /// migrations longer. The value must be the same on all nodes.
+        /// Number of further records in each partition, which clients never use. These records only
+        /// make migrations longer. The value must be the same on all nodes.
         pub(super) cold_records: u64 = 0, KeyKind::count(0..=1_000_000_000, "records");
-        /// Interval at which a client asks every node for changes of the partition map. The value must be the
-        /// same on all nodes.
+        /// Interval at which a client asks every node for changes of the partition map. The value
+        /// must be the same on all nodes.
         pub(super) tend_interval: SimDuration = "1s", INTERVAL;
-        /// Clients replace about one of so many writes with a durable delete. With 0, clients delete nothing.
-        /// The history shows a delete as the write of a negative value. The value must be the same on all
-        /// nodes.
+        /// Clients replace about one of so many writes with a durable delete. With 0, clients
+        /// delete nothing. The history shows a delete as the write of a negative value. The value
+        /// must be the same on all nodes.
         pub(super) delete_one_in: u64 = 0, KeyKind::count(0..=1_000_000, "writes");
-        /// Time at which the first client restores the backup, or later if the backup is still running. By
-        /// default, there is no restore. The value must be the same on all nodes.
+        /// Time at which the first client restores the backup, or later if the backup is still
+        /// running. By default, there is no restore. The value must be the same on all nodes.
         pub(super) restore_at: Option<SimDuration> = None, DELAY;
         /// Time at which the first client starts a backup. By default, the backup starts at half of
-        /// `restore_at`, and there is no backup without a restore. The value must be the same on all nodes.
+        /// `restore_at`, and there is no backup without a restore. The value must be the same on
+        /// all nodes.
         pub(super) backup_at: Option<SimDuration> = restore_at.map(|at| SimDuration::from_ns(at.as_ns() / 2)), DELAY;
         /// A restore overwrites records with a lower "generation" than in the backup, all records
-        /// ("no-generation"), or no existing record ("unique"). The value must be the same on all nodes.
+        /// ("no-generation"), or no existing record ("unique"). The value must be the same on all
+        /// nodes.
         pub(super) restore_policy: RestorePolicy = "generation";
         /// The enabled planted bugs.
         pub(super) bugs: AerospikeBugs => AerospikeBugs::from_names(bugs);
@@ -176,7 +185,8 @@ pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_defau
     .without_fault("bit_rot")
     .names();
 
-/// A node resends an unanswered message after so many ticks. Resending replaces the TCP connections.
+/// A node resends an unanswered message after so many ticks. Resending replaces the TCP
+/// connections.
 pub(super) const RESEND_TICKS: u64 = 2;
 
 impl Config {
@@ -188,7 +198,8 @@ impl Config {
         self.bugs.has_bug(bug)
     }
 
-    /// Nodes count ticks instead of reading their clocks, because Aerospike's timeouts use a monotonic clock.
+    /// Nodes count ticks instead of reading their clocks, because Aerospike's timeouts use a
+    /// monotonic clock.
     pub(super) fn tick(&self) -> SimDuration {
         SimDuration::from_ns(self.heartbeat_interval.as_ns() / 2)
     }
@@ -201,20 +212,29 @@ impl Config {
         self.heartbeat_interval * self.heartbeat_timeout
     }
 
-    /// The interval between decisions about the members (`clustering.c`). Aerospike assumes a latency of 5 ms.
+    /// The interval between decisions about the members (`clustering.c`). Aerospike assumes a
+    /// latency of 5 ms.
     pub(super) fn quantum(&self) -> SimDuration {
-        let detection = self.node_timeout() + (self.heartbeat_interval + SimDuration::from_ms(5)) * 2;
+        let detection =
+            self.node_timeout() + (self.heartbeat_interval + SimDuration::from_ms(5)) * 2;
         detection.min(SimDuration::from_secs(5).max(self.heartbeat_interval * 2))
     }
 
     pub(super) fn problems(&self) -> Vec<KeyProblem> {
-        let Config { nodes, replication_factor, racks, .. } = *self;
+        let Config {
+            nodes,
+            replication_factor,
+            racks,
+            ..
+        } = *self;
         let mut problems = Vec::from_iter(check_node_count(nodes, NodeSet::CAPACITY));
-        for (key, count, noun) in
-            [("replication_factor", replication_factor, "replicas"), ("racks", racks, "racks")]
-        {
+        for (key, count, noun) in [
+            ("replication_factor", replication_factor, "replicas"),
+            ("racks", racks, "racks"),
+        ] {
             if count > nodes {
-                let message = format!("{count} {noun} need at least {count} nodes, but there are {nodes}");
+                let message =
+                    format!("{count} {noun} need at least {count} nodes, but there are {nodes}");
                 problems.push(KeyProblem::new(key, message).conflicting_with("nodes"));
             }
         }
@@ -223,12 +243,15 @@ impl Config {
             problems.push(KeyProblem::new("commit_level", message).conflicting_with("mode"));
         }
         if self.restore_at.is_some() && self.backup_at > self.restore_at {
-            problems
-                .push(KeyProblem::new("restore_at", "a restore needs a backup: set an earlier `backup_at`"));
+            problems.push(KeyProblem::new(
+                "restore_at",
+                "a restore needs a backup: set an earlier `backup_at`",
+            ));
         }
         if self.racks_from_topology && racks > 1 {
             let message = "the topology already defines the racks: remove `racks`";
-            problems.push(KeyProblem::new("racks", message).conflicting_with("racks_from_topology"));
+            problems
+                .push(KeyProblem::new("racks", message).conflicting_with("racks_from_topology"));
         }
         problems
     }
@@ -236,8 +259,11 @@ impl Config {
     /// Lists the keys that differ from their defaults, but have no effect with the other settings.
     pub(super) fn list_unused_settings(&self) -> Vec<KeyProblem> {
         let default = Config::from_settings(&Settings::default(), self.nodes, &[]);
-        let (sc, is_synced, has_no_restore) =
-            (self.is_consistent(), self.commit_to_device, self.restore_at.is_none());
+        let (sc, is_synced, has_no_restore) = (
+            self.is_consistent(),
+            self.commit_to_device,
+            self.restore_at.is_none(),
+        );
         let keys = [
             (
                 "conflict_resolution",
@@ -245,8 +271,18 @@ impl Config {
                 "mode",
                 "\"ap\"",
             ),
-            ("read_mode_ap", sc && self.read_mode_ap != default.read_mode_ap, "mode", "\"ap\""),
-            ("read_mode_sc", !sc && self.read_mode_sc != default.read_mode_sc, "mode", "\"sc\""),
+            (
+                "read_mode_ap",
+                sc && self.read_mode_ap != default.read_mode_ap,
+                "mode",
+                "\"ap\"",
+            ),
+            (
+                "read_mode_sc",
+                !sc && self.read_mode_sc != default.read_mode_sc,
+                "mode",
+                "\"sc\"",
+            ),
             (
                 "flush_interval",
                 is_synced && self.flush_interval != default.flush_interval,
@@ -262,30 +298,50 @@ impl Config {
         ];
         let describe = |(key, _, other, value)| {
             let message = format!("this key has no effect unless `{other}` is {value}");
-            KeyProblem::new(key, message).conflicting_with(other).mark_unused_setting()
+            KeyProblem::new(key, message)
+                .conflicting_with(other)
+                .mark_unused_setting()
         };
-        keys.into_iter().filter(|(_, is_unused, ..)| *is_unused).map(describe).collect()
+        keys.into_iter()
+            .filter(|(_, is_unused, ..)| *is_unused)
+            .map(describe)
+            .collect()
     }
 }
 
 pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new(
         "replication_factor",
-        &[VariedValue::Count(1), VariedValue::Count(3), VariedValue::Count(3)],
+        &[
+            VariedValue::Count(1),
+            VariedValue::Count(3),
+            VariedValue::Count(3),
+        ],
     ),
     Variation::new("racks", &[VariedValue::Count(2), VariedValue::Count(3)]),
     Variation::new("heartbeat_interval", &[ms(20), ms(50)]),
     Variation::new("migrate_threads", &[VariedValue::Count(4)]),
     Variation::new("migrate_max_incoming", &[VariedValue::Count(1)]),
     Variation::new("migrate_fill_delay", &[ms(500)]),
-    Variation::new("cold_records", &[VariedValue::Count(1_000), VariedValue::Count(20_000)]),
-    Variation::new("conflict_resolution", &[VariedValue::Word("last-update-time")]),
+    Variation::new(
+        "cold_records",
+        &[VariedValue::Count(1_000), VariedValue::Count(20_000)],
+    ),
+    Variation::new(
+        "conflict_resolution",
+        &[VariedValue::Word("last-update-time")],
+    ),
     Variation::new("commit_level", &[VariedValue::Word("master")]),
     Variation::new("read_mode_ap", &[VariedValue::Word("all")]),
-    // Without `commit_to_device`, a few crashes leave dead partitions, so only one seed in six buffers its writes.
+    // Without `commit_to_device`, a few crashes leave dead partitions, so only one seed in six
+    // buffers its writes.
     Variation::new(
         "commit_to_device",
-        &[VariedValue::Flag(false), VariedValue::Flag(true), VariedValue::Flag(true)],
+        &[
+            VariedValue::Flag(false),
+            VariedValue::Flag(true),
+            VariedValue::Flag(true),
+        ],
     ),
     Variation::new("delete_one_in", &[VariedValue::Count(4)]),
 ];
@@ -298,22 +354,26 @@ planted_bugs! {
         TrustsPartialReplica = "aerospike/trusts-partial-replica",
         /// A delete writes no tombstone to the disk, so a restart brings the record back.
         DeletesWithoutTombstone = "aerospike/deletes-without-tombstone",
-        /// A master reports a definite failure for a write that it has already sent to the replicas.
+        /// A master reports a definite failure for a write that it has already sent to the
+        /// replicas.
         FailsWriteInDoubt = "aerospike/fails-write-in-doubt",
         /// SC trusts a node that crashed with unflushed records.
         TrustsUnflushedNode = "aerospike/trusts-unflushed-node",
-        /// In SC, update times that differ by more than 27 s take precedence over regimes. A master that
-        /// resumes after a long pause can then overwrite committed writes.
+        /// In SC, update times that differ by more than 27 s take precedence over regimes. A master
+        /// that resumes after a long pause can then overwrite committed writes.
         LongPauseBeatsRegime = "aerospike/long-pause-beats-regime",
-        /// A migration skips a recently written record, even if the replicas have not acknowledged the write.
+        /// A migration skips a recently written record, even if the replicas have not acknowledged
+        /// the write.
         SkipsUnreplicatedRecord = "aerospike/skips-unreplicated-record",
         /// A migration marks an unreplicated record as replicated.
         MigratesAsReplicated = "aerospike/migrates-as-replicated",
         /// A replica accepts writes from the master of an earlier cluster.
         AcceptsOldRegime = "aerospike/accepts-old-regime",
-        /// If clock skew prevents the re-replication of a record, the record blocks its partition forever.
+        /// If clock skew prevents the re-replication of a record, the record blocks its partition
+        /// forever.
         StaysReReplicating = "aerospike/stays-re-replicating",
-        /// The skew check includes joining nodes, although their hybrid clocks are still behind the cluster.
+        /// The skew check includes joining nodes, although their hybrid clocks are still behind the
+        /// cluster.
         CountsSkewOfOrphans = "aerospike/counts-skew-of-orphans",
         /// A client keeps its regimes after the cluster has lost them, and ignores all new masters.
         KeepsLostRegime = "aerospike/keeps-lost-regime",

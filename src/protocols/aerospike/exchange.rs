@@ -4,8 +4,8 @@
 //! rest ─ cluster change ─▶ exchanging ─ all versions ─▶ ready to commit ─ commit ─▶ rest
 //! ```
 //!
-//! A node serves no transaction and no migration during an exchange, so its report stays true. The principal
-//! commits when all members are ready. A further cluster change abandons the exchange.
+//! A node serves no transaction and no migration during an exchange, so its report stays true. The
+//! principal commits when all members are ready. A further cluster change abandons the exchange.
 
 use std::rc::Rc;
 
@@ -47,7 +47,13 @@ pub(super) struct Rebalance {
 impl Exchange {
     pub(super) fn at_rest(cluster: Cluster) -> Self {
         let (missing_reports, ready) = (NodeSet::EMPTY, NodeSet::EMPTY);
-        Exchange { cluster, reports: Vec::new(), missing_reports, ready, phase: Phase::Rest }
+        Exchange {
+            cluster,
+            reports: Vec::new(),
+            missing_reports,
+            ready,
+            phase: Phase::Rest,
+        }
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -60,13 +66,22 @@ impl Exchange {
 
     fn send_report(&self, to: NodeId, needs_response: bool, ctx: &mut Ctx) {
         if let Some(Some(report)) = self.reports.get(ctx.id().index()) {
-            self.send(to, ExchangeMessage::Data { report: report.clone(), needs_response }, ctx);
+            self.send(
+                to,
+                ExchangeMessage::Data {
+                    report: report.clone(),
+                    needs_response,
+                },
+                ctx,
+            );
         }
     }
 
     /// Sends the messages of the current phase that have no response yet.
     pub(super) fn send_pending_messages(&self, ctx: &mut Ctx) {
-        self.missing_reports.iter().for_each(|node| self.send_report(node, true, ctx));
+        self.missing_reports
+            .iter()
+            .for_each(|node| self.send_report(node, true, ctx));
         if let (Phase::ReadyToCommit(_), Some(principal)) = (&self.phase, self.cluster.principal())
             && principal != ctx.id()
         {
@@ -83,22 +98,42 @@ impl Aerospike {
             return;
         }
         ctx.report_moment(&moments::CLUSTER_CHANGED, cluster.principal());
-        ctx.observe(Event::ClusterChanged { cluster: cluster.key, members: cluster.members });
+        ctx.observe(Event::ClusterChanged {
+            cluster: cluster.key,
+            members: cluster.members,
+        });
         let mut reports = vec![None; self.config.nodes as usize];
         let (regime, versions) = (self.storage.regime(), self.storage.versions().encode());
-        reports[self.id.index()] =
-            Some(Broadcast::new(Report { previous: self.cluster.key, regime, versions }));
+        reports[self.id.index()] = Some(Broadcast::new(Report {
+            previous: self.cluster.key,
+            regime,
+            versions,
+        }));
         let (missing_reports, ready) = (cluster.members.without(self.id), NodeSet::EMPTY);
-        self.exchange = Exchange { cluster, reports, missing_reports, ready, phase: Phase::Exchanging };
+        self.exchange = Exchange {
+            cluster,
+            reports,
+            missing_reports,
+            ready,
+            phase: Phase::Exchanging,
+        };
         self.abort_all_transactions(ctx);
         self.migrations.clear();
         self.exchange.send_pending_messages(ctx);
         self.prepare_rebalance(ctx);
     }
 
-    pub(super) fn on_exchange_message(&mut self, from: NodeId, message: ExchangeMessage, ctx: &mut Ctx) {
+    pub(super) fn on_exchange_message(
+        &mut self,
+        from: NodeId,
+        message: ExchangeMessage,
+        ctx: &mut Ctx,
+    ) {
         match message {
-            ExchangeMessage::Data { report, needs_response } => {
+            ExchangeMessage::Data {
+                report,
+                needs_response,
+            } => {
                 if needs_response {
                     self.exchange.send_report(from, false, ctx);
                 }
@@ -111,24 +146,44 @@ impl Aerospike {
             ExchangeMessage::ReadyToCommit if self.exchange.is_running() => {
                 self.count_ready_member(from, ctx);
             }
-            ExchangeMessage::ReadyToCommit => self.exchange.send(from, ExchangeMessage::Commit, ctx),
+            ExchangeMessage::ReadyToCommit => {
+                self.exchange.send(from, ExchangeMessage::Commit, ctx)
+            }
             ExchangeMessage::Commit => self.commit_exchange(ctx),
         }
     }
 
     /// Any member may commit once this node is ready, so the node first stores the new regime.
     fn prepare_rebalance(&mut self, ctx: &mut Ctx) {
-        let Exchange { cluster, reports, missing_reports, .. } = &self.exchange;
+        let Exchange {
+            cluster,
+            reports,
+            missing_reports,
+            ..
+        } = &self.exchange;
         if !missing_reports.is_empty() {
             return;
         }
-        let regime = reports.iter().flatten().map(|report| report.regime).max().unwrap_or(0) + REGIME_STEP;
-        let is_common = reports.iter().flatten().all(|report| report.previous == self.cluster.key);
+        let regime = reports
+            .iter()
+            .flatten()
+            .map(|report| report.regime)
+            .max()
+            .unwrap_or(0)
+            + REGIME_STEP;
+        let is_common = reports
+            .iter()
+            .flatten()
+            .all(|report| report.previous == self.cluster.key);
         let plans = self.planner.plan(&self.config, &self.layout, reports);
         let principal = cluster.principal();
         self.storage.promise(regime, &plans.unavailable, ctx);
         let previous = is_common.then_some(self.cluster.key);
-        self.exchange.phase = Phase::ReadyToCommit(Rebalance { regime, previous, plans });
+        self.exchange.phase = Phase::ReadyToCommit(Rebalance {
+            regime,
+            previous,
+            plans,
+        });
         ctx.report_moment(&moments::READY_TO_COMMIT, principal);
         self.exchange.send_pending_messages(ctx);
         self.count_ready_member(self.id, ctx);
@@ -162,7 +217,11 @@ impl Aerospike {
 
     pub(super) fn rebalance(
         &mut self,
-        &Rebalance { regime, previous, ref plans }: &Rebalance,
+        &Rebalance {
+            regime,
+            previous,
+            ref plans,
+        }: &Rebalance,
         ctx: &mut Ctx,
     ) {
         self.cluster = self.exchange.cluster;
@@ -170,26 +229,57 @@ impl Aerospike {
         self.is_revived = false;
         let Cluster { key, members } = self.cluster;
         self.roles = Roles::new(Rc::clone(plans), self.id, regime);
-        let own: Vec<_> = self.roles.list_own().map(|(index, role)| (index, role.plan)).collect();
+        let own: Vec<_> = self
+            .roles
+            .list_own()
+            .map(|(index, role)| (index, role.plan))
+            .collect();
         // A node without data and without a role keeps its version, unless the node evades.
         let versions = self.storage.versions();
-        let is_used =
-            |index: &usize| versions[*index].content != Content::Nothing || versions[*index].is_evading;
-        let indices = own.iter().map(|(index, _)| *index).filter(|index| !is_used(index));
+        let is_used = |index: &usize| {
+            versions[*index].content != Content::Nothing || versions[*index].is_evading
+        };
+        let indices = own
+            .iter()
+            .map(|(index, _)| *index)
+            .filter(|index| !is_used(index));
         let advance = |index: usize| {
             Some((
                 index,
-                plans.get(index)?.advance_version(&self.config, self.id, versions[index], key, regime),
+                plans.get(index)?.advance_version(
+                    &self.config,
+                    self.id,
+                    versions[index],
+                    key,
+                    regime,
+                ),
             ))
         };
-        let changes = (0..versions.len()).filter(is_used).chain(indices).filter_map(advance).collect();
+        let changes = (0..versions.len())
+            .filter(is_used)
+            .chain(indices)
+            .filter_map(advance)
+            .collect();
         self.storage.update_versions(regime, changes, ctx);
-        let emigrations = own.iter().map(|(_, plan)| plan.count_emigrations(self.id)).sum();
+        let emigrations = own
+            .iter()
+            .map(|(_, plan)| plan.count_emigrations(self.id))
+            .sum();
         let unavailable = Rc::clone(&plans.unavailable);
-        ctx.observe(Event::Rebalanced { cluster: key, previous, members, regime, emigrations, unavailable });
+        ctx.observe(Event::Rebalanced {
+            cluster: key,
+            previous,
+            members,
+            regime,
+            emigrations,
+            unavailable,
+        });
         for (index, plan) in own {
             if plan.working_master == self.id {
-                ctx.observe(Event::Master { partition: self.layout.partitions[index], regime });
+                ctx.observe(Event::Master {
+                    partition: self.layout.partitions[index],
+                    regime,
+                });
             }
             if self.storage.versions()[index].content == Content::Full {
                 self.observe_full_replica(index, ctx);

@@ -1,4 +1,5 @@
-//! Heartbeats between all pairs of nodes, the hybrid logical clock, and the measurement of clock skew.
+//! Heartbeats between all pairs of nodes, the hybrid logical clock, and the measurement of clock
+//! skew.
 
 use super::config::{Bug, Config};
 use super::message::{Broadcast, Cluster, Message, Pulse, Serial};
@@ -11,7 +12,8 @@ pub(super) struct Heartbeats {
     other_nodes: Vec<NodeId>,
     /// The latest heartbeat of each node, and the tick of its arrival.
     latest: Vec<(Broadcast<Pulse>, u64)>,
-    /// The heartbeats since the last tick. In a large cluster, a batch avoids a cache miss for each heartbeat.
+    /// The heartbeats since the last tick. In a large cluster, a batch avoids a cache miss for each
+    /// heartbeat.
     received: Vec<(NodeId, Broadcast<Pulse>)>,
     /// This node, and the nodes with an unexpired heartbeat.
     adjacent: NodeSet,
@@ -21,7 +23,11 @@ pub(super) struct Heartbeats {
 impl Heartbeats {
     /// The members of `cluster` count as adjacent until their first heartbeats are overdue.
     pub(super) fn new(config: &Config, id: NodeId, cluster: Cluster) -> Self {
-        let pulse = Pulse { cluster, adjacent: cluster.members, ..Pulse::default() };
+        let pulse = Pulse {
+            cluster,
+            adjacent: cluster.members,
+            ..Pulse::default()
+        };
         let latest = vec![(Broadcast::new(pulse), 0); config.nodes as usize];
         Heartbeats {
             other_nodes: NodeSet::all(config.nodes).without(id).iter().collect(),
@@ -32,16 +38,37 @@ impl Heartbeats {
         }
     }
 
-    /// Expires the silent nodes, and sends a heartbeat to every node. `serial` contains the current tick.
-    pub(super) fn send_pulses(&mut self, config: &Config, serial: Serial, cluster: Cluster, ctx: &mut Ctx) {
-        let (id, now, timeout) = (ctx.id(), ctx.now(), config.count_ticks(config.node_timeout()));
+    /// Expires the silent nodes, and sends a heartbeat to every node. `serial` contains the current
+    /// tick.
+    pub(super) fn send_pulses(
+        &mut self,
+        config: &Config,
+        serial: Serial,
+        cluster: Cluster,
+        ctx: &mut Ctx,
+    ) {
+        let (id, now, timeout) = (
+            ctx.id(),
+            ctx.now(),
+            config.count_ticks(config.node_timeout()),
+        );
         let min_tick = serial.1.saturating_sub(timeout);
-        let silent = self.latest.iter().enumerate().filter(|(_, (_, tick))| *tick < min_tick);
-        self.adjacent = (self.adjacent - silent.map(|(node, _)| NodeId(node as u32)).collect()).with(id);
+        let silent = self
+            .latest
+            .iter()
+            .enumerate()
+            .filter(|(_, (_, tick))| *tick < min_tick);
+        self.adjacent =
+            (self.adjacent - silent.map(|(node, _)| NodeId(node as u32)).collect()).with(id);
         let hybrid_clock = self.read_hybrid_clock(now);
         let clock_lag = hybrid_clock.since(now);
-        let pulse =
-            Broadcast::new(Pulse { serial, cluster, adjacent: self.adjacent, hybrid_clock, clock_lag });
+        let pulse = Broadcast::new(Pulse {
+            serial,
+            cluster,
+            adjacent: self.adjacent,
+            hybrid_clock,
+            clock_lag,
+        });
         self.latest[id.index()] = (pulse.clone(), serial.1);
         ctx.send_to_each(&self.other_nodes, &Message::Pulse(pulse), SendTiming::Now);
     }
@@ -51,7 +78,8 @@ impl Heartbeats {
         self.received.push((from, pulse));
     }
 
-    /// Applies the heartbeats that have arrived during `tick`. Only the handler of a tick reads heartbeats.
+    /// Applies the heartbeats that have arrived during `tick`. Only the handler of a tick reads
+    /// heartbeats.
     pub(super) fn apply_pulses(&mut self, tick: u64, merges_clock: bool) {
         let (mut adjacent, mut hybrid_clock) = (self.adjacent, self.hybrid_clock);
         for (from, pulse) in self.received.drain(..) {
@@ -79,43 +107,68 @@ impl Heartbeats {
 
     /// The other nodes that exchange heartbeats with `id` in both directions.
     pub(super) fn list_neighbours(&self, id: NodeId) -> NodeSet {
-        self.adjacent.without(id).filter(|node| self.pulse_of(node).adjacent.contains(id))
+        self.adjacent
+            .without(id)
+            .filter(|node| self.pulse_of(node).adjacent.contains(id))
     }
 
     pub(super) fn pulse_of(&self, node: NodeId) -> &Pulse {
         &self.latest[node.index()].0
     }
 
-    /// Evicts the nodes with the most broken links until all remaining nodes are connected. `id` stays.
+    /// Evicts the nodes with the most broken links until all remaining nodes are connected. `id`
+    /// stays.
     pub(super) fn find_clique(&self, id: NodeId, mut nodes: NodeSet) -> NodeSet {
-        let adjacent = |node: NodeId| if node == id { self.adjacent } else { self.pulse_of(node).adjacent };
+        let adjacent = |node: NodeId| {
+            if node == id {
+                self.adjacent
+            } else {
+                self.pulse_of(node).adjacent
+            }
+        };
         while !nodes.iter().all(|node| adjacent(node).contains_all(nodes)) {
             let count_links = |node: &NodeId| {
-                (nodes & adjacent(*node)).filter(|other| adjacent(other).contains(*node)).len()
+                (nodes & adjacent(*node))
+                    .filter(|other| adjacent(other).contains(*node))
+                    .len()
             };
-            let Some(worst) = nodes.without(id).iter().min_by_key(count_links) else { break };
+            let Some(worst) = nodes.without(id).iter().min_by_key(count_links) else {
+                break;
+            };
             nodes = nodes.without(worst);
         }
         nodes
     }
 
-    /// Adds the joiners that are connected to all members. A node that has just started knows only some of its
-    /// neighbours, and must not displace a member.
+    /// Adds the joiners that are connected to all members. A node that has just started knows only
+    /// some of its neighbours, and must not displace a member.
     pub(super) fn admit(&self, id: NodeId, members: NodeSet, joiners: NodeSet) -> NodeSet {
         joiners.iter().fold(members, |members, joiner| {
             let larger = members.with(joiner);
-            if self.find_clique(id, larger) == larger { larger } else { members }
+            if self.find_clique(id, larger) == larger {
+                larger
+            } else {
+                members
+            }
         })
     }
 
-    /// All hybrid clocks follow the fastest wall clock, so their lags differ by the skew (`skew_monitor.c`).
-    /// Returns the skew, and the two nodes between which it is largest.
+    /// All hybrid clocks follow the fastest wall clock, so their lags differ by the skew
+    /// (`skew_monitor.c`). Returns the skew, and the two nodes between which it is largest.
     pub(super) fn measure_skew(&self, config: &Config, cluster: Cluster) -> (SimDuration, NodeSet) {
-        let is_member =
-            |node: NodeId| cluster.members.contains(node) && self.pulse_of(node).cluster != Cluster::ORPHAN;
-        let nodes = self.adjacent.filter(|node| is_member(node) || config.has_bug(Bug::CountsSkewOfOrphans));
+        let is_member = |node: NodeId| {
+            cluster.members.contains(node) && self.pulse_of(node).cluster != Cluster::ORPHAN
+        };
+        let nodes = self
+            .adjacent
+            .filter(|node| is_member(node) || config.has_bug(Bug::CountsSkewOfOrphans));
         let lag = |node: &NodeId| self.pulse_of(*node).clock_lag;
-        let extremes = nodes.iter().max_by_key(lag).zip(nodes.iter().min_by_key(lag));
-        extremes.map(|(max, min)| (lag(&max) - lag(&min), NodeSet::of(max).with(min))).unwrap_or_default()
+        let extremes = nodes
+            .iter()
+            .max_by_key(lag)
+            .zip(nodes.iter().min_by_key(lag));
+        extremes
+            .map(|(max, min)| (lag(&max) - lag(&min), NodeSet::of(max).with(min)))
+            .unwrap_or_default()
     }
 }

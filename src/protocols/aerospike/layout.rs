@@ -1,8 +1,9 @@
 //! Assigns keys to partitions, and orders the nodes of each partition by rendezvous hashing.
 //!
-//! `placement::Placement` uses rendezvous hashing too, but differs in two ways that matter here. It has another hash
-//! than `partition_balance.c`, so it would not predict the masters of a real cluster. It also balances all replicas
-//! over regions, zones and racks. Aerospike has one level of racks, and moves only the first replica of each rack.
+//! `placement::Placement` uses rendezvous hashing too, but differs in two ways that matter here. It
+//! has another hash than `partition_balance.c`, so it would not predict the masters of a real
+//! cluster. It also balances all replicas over regions, zones and racks. Aerospike has one level of
+//! racks, and moves only the first replica of each rack.
 
 use std::collections::BTreeSet;
 
@@ -38,18 +39,28 @@ pub(super) struct Racks {
 
 impl Racks {
     pub(super) fn modulo(nodes: u32, count: u32) -> Self {
-        Racks { of_node: (0..nodes).map(|node| (node % count) as usize).collect(), count: count as usize }
+        Racks {
+            of_node: (0..nodes).map(|node| (node % count) as usize).collect(),
+            count: count as usize,
+        }
     }
 
     /// Each place of the topology is a rack, even if the place is a zone or a region.
     pub(super) fn from_topology(nodes: u32, topology: Option<&Topology>) -> Self {
         let locate = |node| {
-            let Server { region, zone, rack, .. } = Server::from_topology(NodeId(node), topology);
+            let Server {
+                region, zone, rack, ..
+            } = Server::from_topology(NodeId(node), topology);
             (region, zone, rack)
         };
         let places: BTreeSet<_> = (0..nodes).map(locate).collect();
-        let of_node = (0..nodes).map(|node| places.range(..locate(node)).count()).collect();
-        Racks { of_node, count: places.len() }
+        let of_node = (0..nodes)
+            .map(|node| places.range(..locate(node)).count())
+            .collect();
+        Racks {
+            of_node,
+            count: places.len(),
+        }
     }
 }
 
@@ -67,24 +78,46 @@ pub(super) struct Layout {
 
 impl Layout {
     /// Contains the partitions of the keys `0..keys`, or all partitions if `keys` is `None`.
-    pub(super) fn new(nodes: u32, replication_factor: u32, racks: Racks, keys: Option<u32>) -> Self {
+    pub(super) fn new(
+        nodes: u32,
+        replication_factor: u32,
+        racks: Racks,
+        keys: Option<u32>,
+    ) -> Self {
         let mut is_used = [keys.is_none(); PARTITIONS];
-        (0..keys.unwrap_or(0)).for_each(|key| is_used[usize::from(PartitionId::of_key(key).0)] = true);
-        let partitions: Vec<PartitionId> =
-            (0..PARTITIONS as u16).filter(|id| is_used[usize::from(*id)]).map(PartitionId).collect();
+        (0..keys.unwrap_or(0))
+            .for_each(|key| is_used[usize::from(PartitionId::of_key(key).0)] = true);
+        let partitions: Vec<PartitionId> = (0..PARTITIONS as u16)
+            .filter(|id| is_used[usize::from(*id)])
+            .map(PartitionId)
+            .collect();
         let mut indices = vec![u16::MAX; PARTITIONS];
-        (0..).zip(&partitions).for_each(|(index, id)| indices[usize::from(id.0)] = index);
+        (0..)
+            .zip(&partitions)
+            .for_each(|(index, id)| indices[usize::from(id.0)] = index);
         let (roster, replication_factor) = (NodeSet::all(nodes), replication_factor as usize);
-        let mut layout =
-            Layout { roster, partitions, replication_factor, racks, indices, successions: Vec::new() };
+        let mut layout = Layout {
+            roster,
+            partitions,
+            replication_factor,
+            racks,
+            indices,
+            successions: Vec::new(),
+        };
         let prefixes: Vec<u64> = roster.iter().map(hash_node).collect();
         let order = |partition: &PartitionId| {
             let suffix = hash_fnv(&u32::from(partition.0).to_le_bytes());
             // The node id breaks ties. One number sorts faster than a pair.
-            let score = |(node, prefix): (u128, &u64)| u128::from(finish_hash(*prefix, suffix)) << 64 | node;
+            let score = |(node, prefix): (u128, &u64)| {
+                u128::from(finish_hash(*prefix, suffix)) << 64 | node
+            };
             let mut scores: Vec<u128> = (0..).zip(&prefixes).map(score).collect();
             scores.sort_unstable();
-            let mut order: Vec<NodeId> = scores.iter().rev().map(|score| NodeId(*score as u32)).collect();
+            let mut order: Vec<NodeId> = scores
+                .iter()
+                .rev()
+                .map(|score| NodeId(*score as u32))
+                .collect();
             layout.spread_over_racks(&mut order);
             order
         };
@@ -118,16 +151,25 @@ impl Layout {
     }
 
     pub(super) fn select_replicas(&self, succession: &[NodeId]) -> NodeSet {
-        succession.iter().copied().take(self.replication_factor).collect()
+        succession
+            .iter()
+            .copied()
+            .take(self.replication_factor)
+            .collect()
     }
 
-    /// The first replicas, one for each rack, move to the front. Roster replicas cannot leave the front, because
-    /// a missing roster replica frees a place for each node that moves.
+    /// The first replicas, one for each rack, move to the front. Roster replicas cannot leave the
+    /// front, because a missing roster replica frees a place for each node that moves.
     fn spread_over_racks(&self, order: &mut [NodeId]) {
         let rack = |node: &NodeId| self.racks.of_node[node.index()];
-        for place in 1..self.replication_factor.min(self.racks.count).min(order.len()) {
+        for place in 1..self
+            .replication_factor
+            .min(self.racks.count)
+            .min(order.len())
+        {
             let (chosen, rest) = order.split_at_mut(place);
-            let is_in_new_rack = |node: &NodeId| chosen.iter().all(|other| rack(other) != rack(node));
+            let is_in_new_rack =
+                |node: &NodeId| chosen.iter().all(|other| rack(other) != rack(node));
             if let Some(next) = rest.iter().position(is_in_new_rack) {
                 rest[..=next].rotate_right(1);
             }
@@ -135,9 +177,13 @@ impl Layout {
     }
 }
 
-/// The score of a node is Jenkins's one-at-a-time hash of the FNV-1a hashes of node and partition (`cf_hash_math.h`).
+/// The score of a node is Jenkins's one-at-a-time hash of the FNV-1a hashes of node and partition
+/// (`cf_hash_math.h`).
 fn hash_node(node: NodeId) -> u64 {
-    add_to_hash(0, hash_fnv(&(FIRST_NODE_ID + u64::from(node.0)).to_le_bytes()))
+    add_to_hash(
+        0,
+        hash_fnv(&(FIRST_NODE_ID + u64::from(node.0)).to_le_bytes()),
+    )
 }
 
 fn hash_fnv(bytes: &[u8]) -> u64 {
@@ -147,7 +193,9 @@ fn hash_fnv(bytes: &[u8]) -> u64 {
 
 fn add_to_hash(hash: u64, word: u64) -> u64 {
     word.to_le_bytes().into_iter().fold(hash, |hash, byte| {
-        let hash = hash.wrapping_add(u64::from(byte)).wrapping_mul(1 + (1 << 10));
+        let hash = hash
+            .wrapping_add(u64::from(byte))
+            .wrapping_mul(1 + (1 << 10));
         hash ^ hash >> 6
     })
 }
@@ -178,11 +226,20 @@ pub struct Movement {
 /// The function panics unless `0 < replication_factor < nodes < 128`.
 pub fn measure_movement(nodes: u32, replication_factor: u32) -> Movement {
     assert!(0 < replication_factor && replication_factor < nodes && nodes < NodeSet::CAPACITY);
-    let (layout, before) =
-        (Layout::new(nodes + 1, replication_factor, Racks::modulo(nodes + 1, 1), None), NodeSet::all(nodes));
+    let (layout, before) = (
+        Layout::new(
+            nodes + 1,
+            replication_factor,
+            Racks::modulo(nodes + 1, 1),
+            None,
+        ),
+        NodeSet::all(nodes),
+    );
     let measure = |after: NodeSet| {
-        let replicas = |index, members| layout.select_replicas(&layout.list_succession(index, members));
-        let moved = (0..PARTITIONS).map(|index| (replicas(index, after) - replicas(index, before)).len());
+        let replicas =
+            |index, members| layout.select_replicas(&layout.list_succession(index, members));
+        let moved =
+            (0..PARTITIONS).map(|index| (replicas(index, after) - replicas(index, before)).len());
         f64::from(moved.sum::<u32>()) / f64::from(PARTITIONS as u32 * replication_factor)
     };
     Movement {
@@ -201,21 +258,35 @@ mod tests {
     #[test]
     fn succession_matches_the_hashes_of_the_server() {
         let layout = Layout::new(5, 2, Racks::modulo(5, 1), None);
-        assert_eq!(layout.list_succession(0, layout.roster), [2, 0, 1, 4, 3].map(NodeId));
-        assert_eq!(layout.list_succession(1, layout.roster), [2, 3, 1, 0, 4].map(NodeId));
+        assert_eq!(
+            layout.list_succession(0, layout.roster),
+            [2, 0, 1, 4, 3].map(NodeId)
+        );
+        assert_eq!(
+            layout.list_succession(1, layout.roster),
+            [2, 3, 1, 0, 4].map(NodeId)
+        );
     }
 
     #[test]
     fn replicas_span_racks_and_include_roster_replicas() {
         for (replication_factor, racks) in [(2, 2), (2, 3), (3, 2), (3, 3), (4, 3)] {
             let layout = Layout::new(6, replication_factor, Racks::modulo(6, racks), Some(50));
-            let count_racks =
-                |nodes: NodeSet| nodes.iter().map(|node| NodeId(node.0 % racks)).collect::<NodeSet>().len();
+            let count_racks = |nodes: NodeSet| {
+                nodes
+                    .iter()
+                    .map(|node| NodeId(node.0 % racks))
+                    .collect::<NodeSet>()
+                    .len()
+            };
             for subset in 1..64 {
                 let members = layout.roster.filter(|node| subset >> node.0 & 1 == 1);
                 for index in 0..layout.partitions.len() {
                     let replicas = layout.select_replicas(&layout.list_succession(index, members));
-                    assert_eq!(count_racks(replicas), count_racks(members).min(replication_factor));
+                    assert_eq!(
+                        count_racks(replicas),
+                        count_racks(members).min(replication_factor)
+                    );
                     assert!(replicas.contains_all(layout.roster_replicas(index) & members));
                 }
             }

@@ -31,11 +31,17 @@ pub(super) struct Cluster {
 
 impl Cluster {
     /// An orphan belongs to no cluster.
-    pub(super) const ORPHAN: Cluster = Cluster { key: ClusterKey(0), members: NodeSet::EMPTY };
+    pub(super) const ORPHAN: Cluster = Cluster {
+        key: ClusterKey(0),
+        members: NodeSet::EMPTY,
+    };
 
     /// A run starts with a cluster that has already formed.
     pub(super) fn initial(members: NodeSet) -> Self {
-        Cluster { key: ClusterKey(1), members }
+        Cluster {
+            key: ClusterKey(1),
+            members,
+        }
     }
 
     pub(super) fn principal(&self) -> Option<NodeId> {
@@ -161,7 +167,8 @@ pub(super) enum ClusteringMessage {
         incarnation: u64,
     },
     PaxosNack(Sequence),
-    /// `incarnation` is that of the receiver, so that a restarted node cannot enter a cluster a second time.
+    /// `incarnation` is that of the receiver, so that a restarted node cannot enter a cluster a
+    /// second time.
     PaxosLearn {
         sequence: Sequence,
         cluster: Cluster,
@@ -171,7 +178,10 @@ pub(super) enum ClusteringMessage {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) enum ExchangeMessage {
-    Data { report: Broadcast<Report>, needs_response: bool },
+    Data {
+        report: Broadcast<Report>,
+        needs_response: bool,
+    },
     ReadyToCommit,
     Commit,
 }
@@ -179,7 +189,8 @@ pub(super) enum ExchangeMessage {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) enum MigrationMessage {
     Start,
-    /// A receiver with data lists the versions of its records, which makes the migration a delta migration.
+    /// A receiver with data lists the versions of its records, which makes the migration a delta
+    /// migration.
     StartAck(Option<Records>),
     Records(Records),
     RecordsAck,
@@ -233,8 +244,14 @@ pub(super) const MESSAGE_KINDS: &[&str] = &[
 ];
 
 /// Late messages of these kinds cross a rebalance or a handover.
-pub(super) const STRAGGLERS: &[&str] =
-    &["ReplicaWrite", "ReplicaResponse", "ExchangeCommit", "PaxosLearn", "MigrateRecords", "Proxy"];
+pub(super) const STRAGGLERS: &[&str] = &[
+    "ReplicaWrite",
+    "ReplicaResponse",
+    "ExchangeCommit",
+    "PaxosLearn",
+    "MigrateRecords",
+    "Proxy",
+];
 
 const HEADER_BYTES: u32 = 96;
 const ITEM_BYTES: u32 = 40;
@@ -362,8 +379,13 @@ impl Command {
 pub(super) enum Request {
     /// Asks for the partitions of the node, unless the client already knows this map.
     Tend { known: Option<Serial> },
-    /// `attempt` and the node's `incarnation` replace a TCP connection: a node executes a request at most once.
-    Execute { command: Command, attempt: u64, incarnation: u64 },
+    /// `attempt` and the node's `incarnation` replace a TCP connection: a node executes a request
+    /// at most once.
+    Execute {
+        command: Command,
+        attempt: u64,
+        incarnation: u64,
+    },
 }
 
 /// A command at a node.

@@ -1,5 +1,5 @@
-//! Aerospike spreads records over 4,096 partitions, each with a master and further replicas. A cluster is
-//! either available on both sides of a split (AP), or strongly consistent (SC).
+//! Aerospike spreads records over 4,096 partitions, each with a master and further replicas. A
+//! cluster is either available on both sides of a split (AP), or strongly consistent (SC).
 //!
 //! ```text
 //! heartbeat ─▶ clustering ─▶ exchange ─▶ balance ─▶ migration
@@ -8,9 +8,9 @@
 //!
 //! Meanwhile `transaction` serves the requests of `client` and `backup`.
 //!
-//! Clustering and AP follow `as/src/fabric` and `as/src/transaction` of github.com/aerospike/aerospike-server
-//! (8.1). The code of SC is not public, so SC follows the documented rules. `docs/systems/aerospike.md` lists
-//! the differences.
+//! Clustering and AP follow `as/src/fabric` and `as/src/transaction` of
+//! github.com/aerospike/aerospike-server (8.1). The code of SC is not public, so SC follows the
+//! documented rules. `docs/systems/aerospike.md` lists the differences.
 
 mod backup;
 mod balance;

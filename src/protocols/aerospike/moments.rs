@@ -24,4 +24,10 @@ pub(super) const DEAD_PARTITIONS: Moment = Moment {
     doc: "The principal of a cluster with all nodes found dead partitions, which need `revive` and `recluster`.",
 };
 
-pub(super) const ALL: &[Moment] = &[REBALANCED, READY_TO_COMMIT, MIGRATED, CLUSTER_CHANGED, DEAD_PARTITIONS];
+pub(super) const ALL: &[Moment] = &[
+    REBALANCED,
+    READY_TO_COMMIT,
+    MIGRATED,
+    CLUSTER_CHANGED,
+    DEAD_PARTITIONS,
+];

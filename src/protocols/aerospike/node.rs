@@ -75,8 +75,13 @@ impl Process for Aerospike {
         boot: Boot<DiskRecord>,
         ctx: &mut Ctx,
     ) -> Self {
-        let (id, incarnation, is_first) = (ctx.id(), boot.incarnation, boot.kind == BootKind::First);
-        let cluster = if is_first { Cluster::initial(layout.roster) } else { Cluster::ORPHAN };
+        let (id, incarnation, is_first) =
+            (ctx.id(), boot.incarnation, boot.kind == BootKind::First);
+        let cluster = if is_first {
+            Cluster::initial(layout.roster)
+        } else {
+            Cluster::ORPHAN
+        };
         let mut node = Aerospike {
             id,
             config: *config,
@@ -102,7 +107,14 @@ impl Process for Aerospike {
         };
         if is_first {
             let plans = Rc::clone(&planner.initial);
-            node.rebalance(&Rebalance { regime: REGIME_STEP, previous: None, plans }, ctx);
+            node.rebalance(
+                &Rebalance {
+                    regime: REGIME_STEP,
+                    previous: None,
+                    plans,
+                },
+                ctx,
+            );
         }
         let phase = ctx.random().between(1, config.tick().as_ns());
         ctx.set_timer(Timer::Tick, SimDuration::from_ns(phase));
@@ -128,20 +140,40 @@ impl Process for Aerospike {
         match request {
             Request::Tend { known } => {
                 let serial = Serial(self.incarnation, self.map_changes);
-                let claims = self.roles.list_own().filter(|(_, role)| role.master == self.id);
-                let list_claims =
-                    || claims.map(|(index, role)| (self.layout.partitions[index], role.regime)).collect();
+                let claims = self
+                    .roles
+                    .list_own()
+                    .filter(|(_, role)| role.master == self.id);
+                let list_claims = || {
+                    claims
+                        .map(|(index, role)| (self.layout.partitions[index], role.regime))
+                        .collect()
+                };
                 ctx.reply(
                     client,
                     id,
-                    Response::Map { serial, claims: (known != Some(serial)).then(list_claims) },
+                    Response::Map {
+                        serial,
+                        claims: (known != Some(serial)).then(list_claims),
+                    },
                 );
             }
             Request::Execute { incarnation, .. } if incarnation != self.incarnation => {
                 ctx.reply(client, id, Response::ConnectionReset);
             }
-            Request::Execute { command, attempt, .. } => {
-                self.accept_command(ClientCommand { client, id, attempt, command, proxy: None }, ctx);
+            Request::Execute {
+                command, attempt, ..
+            } => {
+                self.accept_command(
+                    ClientCommand {
+                        client,
+                        id,
+                        attempt,
+                        command,
+                        proxy: None,
+                    },
+                    ctx,
+                );
             }
         }
     }
@@ -157,25 +189,45 @@ impl Process for Aerospike {
         self.is_principal().then(|| self.storage.regime().into())
     }
 
-    /// In SC, clients need a majority of the roster for which the rules make every partition available.
+    /// In SC, clients need a majority of the roster for which the rules make every partition
+    /// available.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let (_, first) = available.first()?;
         if !first.config.is_consistent() {
-            // In AP, each side of a split claims all partitions, so clients may choose a side that still has faults.
+            // In AP, each side of a split claims all partitions, so clients may choose a side that
+            // still has faults.
             let all: NodeSet = available.iter().map(|(id, _)| *id).collect();
             let hears_all = |(id, node): &(NodeId, &Self)| {
-                node.heartbeats.list_neighbours(*id).with(*id).contains_all(all)
+                node.heartbeats
+                    .list_neighbours(*id)
+                    .with(*id)
+                    .contains_all(all)
             };
-            let quorum =
-                Quorum { role: "nodes of a cluster without a split", members: Vec::new(), needed: 1 };
+            let quorum = Quorum {
+                role: "nodes of a cluster without a split",
+                members: Vec::new(),
+                needed: 1,
+            };
             return (!available.iter().all(hears_all)).then(|| vec![quorum]);
         }
         let needed = first.config.nodes as usize / 2 + 1;
-        let can_serve =
-            !available.iter().any(|(_, node)| node.is_revived) && first.can_serve_all_partitions(available);
-        let members = available.iter().map(|(id, _)| *id).filter(|_| can_serve).collect();
-        let role = if can_serve { "nodes" } else { "nodes of a cluster without unavailable partitions" };
-        let mut quorums = vec![Quorum { role, members, needed }];
+        let can_serve = !available.iter().any(|(_, node)| node.is_revived)
+            && first.can_serve_all_partitions(available);
+        let members = available
+            .iter()
+            .map(|(id, _)| *id)
+            .filter(|_| can_serve)
+            .collect();
+        let role = if can_serve {
+            "nodes"
+        } else {
+            "nodes of a cluster without unavailable partitions"
+        };
+        let mut quorums = vec![Quorum {
+            role,
+            members,
+            needed,
+        }];
         if available.iter().any(|(_, node)| node.has_stopped_writes) {
             quorums.push(Quorum {
                 role: "nodes of a cluster without clock skew",
@@ -191,10 +243,14 @@ impl Process for Aerospike {
         if self.clustering.cluster == Cluster::ORPHAN {
             Some("is an orphan".to_owned())
         } else if self.exchange.is_running() {
-            Some(format!("exchanges partition versions with {:?}", self.exchange.cluster.members))
+            Some(format!(
+                "exchanges partition versions with {:?}",
+                self.exchange.cluster.members
+            ))
         } else {
-            (unavailable > 0)
-                .then(|| format!("has {unavailable} unavailable partitions in the cluster {members:?}"))
+            (unavailable > 0).then(|| {
+                format!("has {unavailable} unavailable partitions in the cluster {members:?}")
+            })
         }
     }
 }
@@ -205,7 +261,9 @@ impl Aerospike {
     }
 
     pub(super) fn is_working_master(&self, index: usize) -> bool {
-        self.roles.get(index).is_some_and(|role| role.master == self.id)
+        self.roles
+            .get(index)
+            .is_some_and(|role| role.master == self.id)
     }
 
     /// Predicts the result of a rebalance in which `nodes` are the members.
@@ -213,13 +271,19 @@ impl Aerospike {
         let members: NodeSet = nodes.iter().map(|(id, _)| *id).collect();
         (0..self.layout.partitions.len()).all(|index| {
             let mut census = Census::default();
-            nodes.iter().for_each(|(id, node)| census.add(*id, &node.storage.versions()[index]));
+            nodes
+                .iter()
+                .for_each(|(id, node)| census.add(*id, &node.storage.versions()[index]));
             let version = |id: NodeId| {
-                let (_, node) =
-                    nodes.iter().find(|(member, _)| *member == id).expect("a member has the data");
+                let (_, node) = nodes
+                    .iter()
+                    .find(|(member, _)| *member == id)
+                    .expect("a member has the data");
                 node.storage.versions()[index]
             };
-            census.apply_rules(&self.config, &self.layout, index, members, &version).is_some()
+            census
+                .apply_rules(&self.config, &self.layout, index, members, &version)
+                .is_some()
         })
     }
 
@@ -229,26 +293,42 @@ impl Aerospike {
     }
 
     fn revive(&mut self, ctx: &mut Ctx) {
-        let is_evading = |id: &PartitionId| self.storage.versions()[self.layout.index_of(*id)].is_evading;
-        let partitions: Vec<_> = self.roles.plans.unavailable.iter().copied().filter(is_evading).collect();
+        let is_evading =
+            |id: &PartitionId| self.storage.versions()[self.layout.index_of(*id)].is_evading;
+        let partitions: Vec<_> = self
+            .roles
+            .plans
+            .unavailable
+            .iter()
+            .copied()
+            .filter(is_evading)
+            .collect();
         if partitions.is_empty() || !self.has_dead_partitions() || self.exchange.is_running() {
             return;
         }
         self.is_revived = true;
         let trust = |id: &PartitionId| {
             let index = self.layout.index_of(*id);
-            (index, Version { is_evading: false, ..self.storage.versions()[index] })
+            (
+                index,
+                Version {
+                    is_evading: false,
+                    ..self.storage.versions()[index]
+                },
+            )
         };
         let changes = partitions.iter().map(trust).collect();
         ctx.observe(Event::Revived { partitions });
-        self.storage.update_versions(self.storage.regime(), changes, ctx);
+        self.storage
+            .update_versions(self.storage.regime(), changes, ctx);
     }
 
     #[inline(never)]
     fn on_fabric_message(&mut self, from: NodeId, message: Rc<Fabric>, ctx: &mut Ctx) {
         match Rc::unwrap_or_clone(message) {
             Fabric::Clustering(message) => {
-                self.clustering.on_message(from, message, &mut self.heartbeats, ctx);
+                self.clustering
+                    .on_message(from, message, &mut self.heartbeats, ctx);
                 self.follow_cluster_change(ctx);
             }
             Fabric::Exchange(key, message) if key == self.exchange.cluster.key => {
@@ -259,10 +339,19 @@ impl Aerospike {
             {
                 self.on_migration_message(from, partition, message, ctx);
             }
-            Fabric::Transaction(key, message) => self.on_transaction_message(from, key, message, ctx),
-            // An earlier incarnation may have executed a command of another cluster, so a rejection would be unsafe.
+            Fabric::Transaction(key, message) => {
+                self.on_transaction_message(from, key, message, ctx)
+            }
+            // An earlier incarnation may have executed a command of another cluster, so a rejection
+            // would be unsafe.
             Fabric::Proxy(key, request) if key == self.cluster.key => {
-                self.accept_command(ClientCommand { proxy: Some(from), ..request }, ctx);
+                self.accept_command(
+                    ClientCommand {
+                        proxy: Some(from),
+                        ..request
+                    },
+                    ctx,
+                );
             }
             Fabric::ProxyResponse(client, id, response) => ctx.reply(client, id, response),
             _ => {}
@@ -272,7 +361,9 @@ impl Aerospike {
     /// Ignores a write that the network has duplicated.
     fn accept_command(&mut self, request: ClientCommand, ctx: &mut Ctx) {
         if request.command.is_write() {
-            let latest = self.attempts.get_or_insert_with((request.client, request.id.lane()), || 0);
+            let latest = self
+                .attempts
+                .get_or_insert_with((request.client, request.id.lane()), || 0);
             if request.attempt <= *latest {
                 return;
             }
@@ -284,7 +375,8 @@ impl Aerospike {
     fn on_tick(&mut self, ctx: &mut Ctx) {
         let config = self.config;
         ctx.set_timer(Timer::Tick, config.tick());
-        let ignores_clocks = config.has_bug(Bug::CountsSkewOfOrphans) && self.cluster == Cluster::ORPHAN;
+        let ignores_clocks =
+            config.has_bug(Bug::CountsSkewOfOrphans) && self.cluster == Cluster::ORPHAN;
         self.heartbeats.apply_pulses(self.tick, !ignores_clocks);
         self.tick += 1;
         if self.tick % 2 == 1 {
@@ -303,10 +395,17 @@ impl Aerospike {
         } else if self.tick.is_multiple_of(RESEND_TICKS) {
             self.exchange.send_pending_messages(ctx);
         }
-        if self.tick.is_multiple_of(config.count_ticks(config.flush_interval)) {
+        if self
+            .tick
+            .is_multiple_of(config.count_ticks(config.flush_interval))
+        {
             self.storage.flush(ctx);
         }
-        if config.is_consistent() && self.tick.is_multiple_of(config.count_ticks(config.quantum()) / 2) {
+        if config.is_consistent()
+            && self
+                .tick
+                .is_multiple_of(config.count_ticks(config.quantum()) / 2)
+        {
             let (skew, between) = self.heartbeats.measure_skew(&config, self.cluster);
             if skew > MAX_CLOCK_SKEW && !self.has_stopped_writes {
                 ctx.observe(Event::StoppedWrites { skew, between });

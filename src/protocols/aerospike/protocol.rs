@@ -68,19 +68,36 @@ fn list_promises(settings: &Settings) -> &'static [ConsistencyPromise] {
 }
 
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
-    let Some(nodes) = around.nodes else { return Vec::new() };
+    let Some(nodes) = around.nodes else {
+        return Vec::new();
+    };
     let config = Config::from_settings(settings, nodes, &[]);
     let mut problems = config.problems();
     problems.extend(config.list_unused_settings());
-    if config.racks_from_topology && around.network.is_some_and(|network| network.topology.is_none()) {
+    if config.racks_from_topology
+        && around
+            .network
+            .is_some_and(|network| network.topology.is_none())
+    {
         let message = "the scenario has no `[topology]`: add one, or set `racks`";
         problems.push(KeyProblem::new("racks_from_topology", message));
     }
-    let late = [("restore_at", config.restore_at), ("backup_at", config.backup_at)]
-        .into_iter()
-        .find_map(|(key, at)| Some((key, around.duration.filter(|duration| at >= Some(*duration))?)));
+    let late = [
+        ("restore_at", config.restore_at),
+        ("backup_at", config.backup_at),
+    ]
+    .into_iter()
+    .find_map(|(key, at)| {
+        Some((
+            key,
+            around.duration.filter(|duration| at >= Some(*duration))?,
+        ))
+    });
     if let Some((key, duration)) = late {
-        problems.push(KeyProblem::new(key, format!("the run ends at {duration}: set an earlier time")));
+        problems.push(KeyProblem::new(
+            key,
+            format!("the run ends at {duration}: set an earlier time"),
+        ));
     }
     let client_timeout = around.client_timeout.unwrap_or_default();
     problems.extend(around.check_recovery_time(estimate_recovery_time(&config, client_timeout)));
@@ -138,7 +155,11 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "record_size",
         "cold_records",
     ];
-    effects.require(config.nodes > 1, "a single node migrates nothing", of_migrations);
+    effects.require(
+        config.nodes > 1,
+        "a single node migrates nothing",
+        of_migrations,
+    );
 
     let clock = effects.scenario().clock;
     let has_skew = !clock.offset.is_zero()
@@ -152,18 +173,23 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     );
 
     let routing = ["clients.ask", "clients.balance", "clients.balance_decay"];
-    effects.require(false, "clients send each request to the master of its partition", routing);
+    effects.require(
+        false,
+        "clients send each request to the master of its partition",
+        routing,
+    );
 }
 
-/// Nodes detect a failure, form small clusters, merge them, and repeat one failed round. Clients then update
-/// their maps, and give up one write that is in doubt.
+/// Nodes detect a failure, form small clusters, merge them, and repeat one failed round. Clients
+/// then update their maps, and give up one write that is in doubt.
 fn estimate_recovery_time(config: &Config, client_timeout: SimDuration) -> SimDuration {
     let polls = u64::from(MAX_FAILED_POLLS) + 2;
     config.node_timeout() + config.quantum() * 5 + config.tend_interval * polls + client_timeout
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let read_config = |settings: &Settings| Config::from_settings(settings, scenario.nodes, &scenario.bugs);
+    let read_config =
+        |settings: &Settings| Config::from_settings(settings, scenario.nodes, &scenario.bugs);
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
     let keys = (!config.all_partitions).then_some(scenario.clients.keys);
@@ -171,19 +197,41 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         true => Racks::from_topology(config.nodes, scenario.network.topology.as_deref()),
         false => Racks::modulo(config.nodes, config.racks),
     };
-    let layout = Rc::new(Layout::new(config.nodes, config.replication_factor, racks, keys));
+    let layout = Rc::new(Layout::new(
+        config.nodes,
+        config.replication_factor,
+        racks,
+        keys,
+    ));
     let (planner, rollbacks) = (Rc::new(Planner::new(&layout)), Rollbacks::default());
     let backup = Rc::default();
     let lineages = Lineages::default();
-    let configure = |config| (config, Rc::clone(&layout), Rc::clone(&planner), lineages.clone());
+    let configure = |config| {
+        (
+            config,
+            Rc::clone(&layout),
+            Rc::clone(&planner),
+            lineages.clone(),
+        )
+    };
     let recovery = scenario.find_longest_time(|settings| {
         estimate_recovery_time(&read_config(settings), scenario.clients.timeout)
             + scenario.estimate_slow_round_trip() * 8
     });
     let mut outcome = Simulation::<Aerospike, _, _>::new(configure(config))
         .with_node_settings(scenario, |own| configure(read_config(own)))
-        .with_clients(AerospikeClient::all(config, &layout, &scenario.clients, &rollbacks, &backup))
-        .with_monitor(AerospikeMonitor::new(config, Rc::clone(&layout), rollbacks.clone()))
+        .with_clients(AerospikeClient::all(
+            config,
+            &layout,
+            &scenario.clients,
+            &rollbacks,
+            &backup,
+        ))
+        .with_monitor(AerospikeMonitor::new(
+            config,
+            Rc::clone(&layout),
+            rollbacks.clone(),
+        ))
         .with_admin_commands(|text| match text.trim() {
             "recluster" => Some(Admin::Recluster),
             "revive" => Some(Admin::Revive),
@@ -197,9 +245,14 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);
     exclude_rollbacks(scenario, rollbacks.count_recorded(), &mut outcome);
-    outcome.protocol_counters.push(("writes_discarded", outcome.losses.map_or(0, |losses| losses.lost)));
+    outcome.protocol_counters.push((
+        "writes_discarded",
+        outcome.losses.map_or(0, |losses| losses.lost),
+    ));
     if config.backup_at.is_some() {
-        outcome.protocol_counters.extend(backup.take().list_counters());
+        outcome
+            .protocol_counters
+            .extend(backup.take().list_counters());
     }
     outcome
 }

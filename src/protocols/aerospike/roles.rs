@@ -1,7 +1,7 @@
 //! The plans of a rebalance, and the progress of one node in each plan.
 //!
-//! All members compute the same plans from the same reports. So the simulator computes the plans once and shares
-//! them, which keeps the cost of a rebalance linear in the number of nodes.
+//! All members compute the same plans from the same reports. So the simulator computes the plans
+//! once and shares them, which keeps the cost of a rebalance linear in the number of nodes.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,22 +20,35 @@ pub(super) struct Plans {
     /// Indexed like `Layout::partitions`. An unavailable partition has no plan.
     all: Vec<Option<Plan>>,
     pub(super) unavailable: Rc<[PartitionId]>,
-    /// For each node, the partitions in which the node is a replica, the working master or a duplicate.
+    /// For each node, the partitions in which the node is a replica, the working master or a
+    /// duplicate.
     by_node: Vec<Vec<usize>>,
 }
 
 impl Plans {
     fn new(layout: &Layout, plan: impl Fn(usize) -> Option<Plan>) -> Self {
         let all: Vec<_> = (0..layout.partitions.len()).map(plan).collect();
-        let unavailable = all.iter().zip(&layout.partitions).filter(|(plan, _)| plan.is_none());
+        let unavailable = all
+            .iter()
+            .zip(&layout.partitions)
+            .filter(|(plan, _)| plan.is_none());
         let unavailable = unavailable.map(|(_, partition)| *partition).collect();
         let mut by_node = vec![Vec::new(); layout.roster.len() as usize];
-        for (index, plan) in all.iter().enumerate().filter_map(|(index, plan)| Some((index, plan.as_ref()?)))
+        for (index, plan) in all
+            .iter()
+            .enumerate()
+            .filter_map(|(index, plan)| Some((index, plan.as_ref()?)))
         {
             let nodes = (plan.replicas | plan.duplicates).with(plan.working_master);
-            nodes.iter().for_each(|node| by_node[node.index()].push(index));
+            nodes
+                .iter()
+                .for_each(|node| by_node[node.index()].push(index));
         }
-        Plans { all, unavailable, by_node }
+        Plans {
+            all,
+            unavailable,
+            by_node,
+        }
     }
 
     pub(super) fn get(&self, index: usize) -> Option<&Plan> {
@@ -51,8 +64,16 @@ pub(super) struct Planner {
 
 impl Planner {
     pub(super) fn new(layout: &Layout) -> Self {
-        let plan = |index| Some(Plan::settled(layout.roster_replicas(index), layout.roster_master(index)));
-        Planner { initial: Rc::new(Plans::new(layout, plan)), latest: RefCell::new(None) }
+        let plan = |index| {
+            Some(Plan::settled(
+                layout.roster_replicas(index),
+                layout.roster_master(index),
+            ))
+        };
+        Planner {
+            initial: Rc::new(Plans::new(layout, plan)),
+            latest: RefCell::new(None),
+        }
     }
 
     /// `reports` is indexed by node, and contains the reports of all members.
@@ -65,20 +86,36 @@ impl Planner {
         let mut digest = Digest::new();
         reports.hash(&mut digest);
         let mut latest = self.latest.borrow_mut();
-        if let Some((_, plans)) = latest.as_ref().filter(|(known, _)| *known == digest.value()) {
+        if let Some((_, plans)) = latest
+            .as_ref()
+            .filter(|(known, _)| *known == digest.value())
+        {
             return Rc::clone(plans);
         }
         let members = layout.roster.filter(|node| reports[node.index()].is_some());
-        let versions =
-            |node: NodeId| &reports[node.index()].as_ref().expect("a member has reported").versions;
+        let versions = |node: NodeId| {
+            &reports[node.index()]
+                .as_ref()
+                .expect("a member has reported")
+                .versions
+        };
         let mut censuses = vec![Census::default(); layout.partitions.len()];
         for node in members.iter() {
-            versions(node).iter().zip(&mut censuses).for_each(|(version, census)| census.add(node, version));
+            versions(node)
+                .iter()
+                .zip(&mut censuses)
+                .for_each(|(version, census)| census.add(node, version));
         }
         let plan = |index: usize| {
-            Plan::new(config, layout, index, members, censuses[index], &|node| versions(node).get(index))
+            Plan::new(config, layout, index, members, censuses[index], &|node| {
+                versions(node).get(index)
+            })
         };
-        Rc::clone(&latest.insert((digest.value(), Rc::new(Plans::new(layout, plan)))).1)
+        Rc::clone(
+            &latest
+                .insert((digest.value(), Rc::new(Plans::new(layout, plan))))
+                .1,
+        )
     }
 }
 
@@ -94,11 +131,22 @@ pub(super) struct Roles {
 impl Roles {
     pub(super) fn new(plans: Rc<Plans>, id: NodeId, regime: u32) -> Self {
         let create = |&index: &usize| Some((index, Role::new(*plans.get(index)?, id, regime)));
-        Roles { own: plans.by_node[id.index()].iter().filter_map(create).collect(), plans, regime }
+        Roles {
+            own: plans.by_node[id.index()]
+                .iter()
+                .filter_map(create)
+                .collect(),
+            plans,
+            regime,
+        }
     }
 
     pub(super) fn get(&self, index: usize) -> Option<Role> {
-        let bystander = || self.plans.get(index).map(|plan| Role::of_bystander(*plan, self.regime));
+        let bystander = || {
+            self.plans
+                .get(index)
+                .map(|plan| Role::of_bystander(*plan, self.regime))
+        };
         self.own.get(&index).copied().or_else(bystander)
     }
 
@@ -127,18 +175,36 @@ pub(super) struct Role {
 impl Role {
     fn new(plan: Plan, id: NodeId, regime: u32) -> Self {
         let is_involved = id == plan.working_master || id == plan.final_master;
-        let master = if is_involved { plan.working_master } else { plan.final_master };
-        Role { master, sources: plan.list_sources(id), ..Role::of_bystander(plan, regime) }
+        let master = if is_involved {
+            plan.working_master
+        } else {
+            plan.final_master
+        };
+        Role {
+            master,
+            sources: plan.list_sources(id),
+            ..Role::of_bystander(plan, regime)
+        }
     }
 
     /// Other nodes do not learn of a handover, so they forward requests to the final master.
     fn of_bystander(plan: Plan, regime: u32) -> Self {
-        Role { plan, master: plan.final_master, regime, sources: NodeSet::EMPTY, unfilled: plan.immigrants }
+        Role {
+            plan,
+            master: plan.final_master,
+            regime,
+            sources: NodeSet::EMPTY,
+            unfilled: plan.immigrants,
+        }
     }
 
     /// The nodes that may have newer records than the working master `id`.
     pub(super) fn list_duplicates(&self, id: NodeId) -> NodeSet {
-        if id == self.plan.final_master { self.sources } else { self.plan.duplicates }
+        if id == self.plan.final_master {
+            self.sources
+        } else {
+            self.plan.duplicates
+        }
     }
 }
 
@@ -158,9 +224,18 @@ mod tests {
         let planner = Planner::new(&layout);
         let plan = |is_evading| {
             let mut versions = Versions::new(1);
-            versions.set(0, Version { is_evading, ..Version::default() });
-            let report =
-                Broadcast::new(Report { previous: ClusterKey(1), regime: 2, versions: versions.encode() });
+            versions.set(
+                0,
+                Version {
+                    is_evading,
+                    ..Version::default()
+                },
+            );
+            let report = Broadcast::new(Report {
+                previous: ClusterKey(1),
+                regime: 2,
+                versions: versions.encode(),
+            });
             planner.plan(&config, &layout, &vec![Some(report); 3])
         };
         let [first, second, dead] = [false, false, true].map(plan);

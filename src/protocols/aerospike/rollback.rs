@@ -1,8 +1,8 @@
 //! Puts the losses that `revive` accepts into the history.
 //!
-//! After `revive`, a record of a dead partition can return to an earlier version. The history shows this rollback
-//! as a write of the operator with an unknown result. All other operations must remain linearizable. The measures
-//! ignore the rollbacks, so that they report the loss.
+//! After `revive`, a record of a dead partition can return to an earlier version. The history shows
+//! this rollback as a write of the operator with an unknown result. All other operations must
+//! remain linearizable. The measures ignore the rollbacks, so that they report the loss.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -13,7 +13,8 @@ use crate::history::{Event, Function, History, Kind, Value};
 /// Rollbacks have higher process numbers than the workload and the restore.
 const FIRST_PROCESS: u64 = 1 << 33;
 
-/// The monitor adds a rollback before the master responds, and the next client with a response records it.
+/// The monitor adds a rollback before the master responds, and the next client with a response
+/// records it.
 #[derive(Clone, Default)]
 pub(super) struct Rollbacks(Rc<RefCell<Queue>>);
 
@@ -39,8 +40,18 @@ impl Rollbacks {
             queue.recorded += 1;
             let process = (FIRST_PROCESS + queue.recorded as u64) * clients + u64::from(ctx.id().0);
             for kind in [Kind::Invoke, Kind::Info] {
-                let (key, value) = (Some(Value::Int(key.into())), value.map_or(Value::Nil, Value::Int));
-                ctx.record(Event { process, kind, f: Function::Write, key, value, time: Some(ctx.now()) });
+                let (key, value) = (
+                    Some(Value::Int(key.into())),
+                    value.map_or(Value::Nil, Value::Int),
+                );
+                ctx.record(Event {
+                    process,
+                    kind,
+                    f: Function::Write,
+                    key,
+                    value,
+                    time: Some(ctx.now()),
+                });
             }
         }
     }
@@ -51,6 +62,9 @@ impl Rollbacks {
 }
 
 pub(super) fn remove_rollbacks(history: &History, clients: u64) -> History {
-    let events = history.events.iter().filter(|event| event.process < FIRST_PROCESS * clients);
+    let events = history
+        .events
+        .iter()
+        .filter(|event| event.process < FIRST_PROCESS * clients);
     History::new(events.cloned().collect())
 }

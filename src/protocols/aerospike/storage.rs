@@ -26,7 +26,8 @@ pub(super) enum DiskRecord {
 
 impl Payload for DiskRecord {}
 
-/// Partitions are indexed like `Layout::partitions`. A partition with `Content::Nothing` has no records.
+/// Partitions are indexed like `Layout::partitions`. A partition with `Content::Nothing` has no
+/// records.
 pub(super) struct Storage {
     config: Config,
     layout: Rc<Layout>,
@@ -55,7 +56,10 @@ impl Storage {
             appends_until_compaction: 0,
         };
         // A torn record was never acknowledged.
-        boot.take(JournalId::default()).into_iter().flatten().for_each(|record| storage.replay(record));
+        boot.take(JournalId::default())
+            .into_iter()
+            .flatten()
+            .for_each(|record| storage.replay(record));
         let is_empty = storage.regime == 0;
         let may_have_lost_data = match is_empty {
             true => boot.kind != BootKind::First && !config.has_bug(Bug::TrustsEmptyDisk),
@@ -65,7 +69,11 @@ impl Storage {
         if may_have_lost_data {
             ctx.observe(Event::Untrusted);
         } else if !config.is_consistent() && !is_empty {
-            let partitions = storage.layout.partitions.iter().zip(storage.versions.iter());
+            let partitions = storage
+                .layout
+                .partitions
+                .iter()
+                .zip(storage.versions.iter());
             let with_data = partitions.filter(|(_, version)| version.content != Content::Nothing);
             ctx.observe(Event::Recovered {
                 partitions: with_data.map(|(partition, _)| *partition).collect(),
@@ -86,12 +94,21 @@ impl Storage {
         match stored {
             DiskRecord::Record { key, record } => {
                 // The flag changes without a write, so the disk does not have a reliable flag.
-                self.records.insert(self.locate(key), Record { is_replicated: false, ..record });
+                self.records.insert(
+                    self.locate(key),
+                    Record {
+                        is_replicated: false,
+                        ..record
+                    },
+                );
             }
             DiskRecord::Version { index, version } => self.apply_version(index, version),
             DiskRecord::AllVersions { regime, versions } => {
                 self.regime = regime;
-                versions.iter().enumerate().for_each(|(index, version)| self.apply_version(index, *version));
+                versions
+                    .iter()
+                    .enumerate()
+                    .for_each(|(index, version)| self.apply_version(index, *version));
             }
         }
     }
@@ -99,7 +116,8 @@ impl Storage {
     fn apply_version(&mut self, index: usize, version: Version) {
         if self.drops_records(index, version) {
             let keys: Vec<u32> = self.list_records(index).map(|(key, _)| key).collect();
-            keys.into_iter().for_each(|key| _ = self.records.remove(&(index, key)));
+            keys.into_iter()
+                .for_each(|key| _ = self.records.remove(&(index, key)));
         }
         self.versions.set(index, version);
     }
@@ -122,7 +140,9 @@ impl Storage {
     }
 
     pub(super) fn list_records(&self, index: usize) -> impl Iterator<Item = (u32, Record)> {
-        self.records.range((index, 0)..=(index, u32::MAX)).map(|(&(_, key), record)| (key, *record))
+        self.records
+            .range((index, 0)..=(index, u32::MAX))
+            .map(|(&(_, key), record)| (key, *record))
     }
 
     pub(super) fn get(&self, key: u32) -> Option<Record> {
@@ -142,30 +162,48 @@ impl Storage {
             (index, self.versions[index])
         };
         let unchanged: Vec<_> = unavailable.iter().map(old).collect();
-        self.versions.change_all(|version| version.promised = regime);
+        self.versions
+            .change_all(|version| version.promised = regime);
         self.update_versions(regime, unchanged, ctx);
     }
 
     /// Changes the regime and the versions of several partitions in one write.
-    pub(super) fn update_versions(&mut self, regime: u32, changes: Vec<(usize, Version)>, ctx: &mut Ctx) {
+    pub(super) fn update_versions(
+        &mut self,
+        regime: u32,
+        changes: Vec<(usize, Version)>,
+        ctx: &mut Ctx,
+    ) {
         self.regime = regime;
         for (index, version) in changes {
             self.observe_drop(index, version, ctx);
             self.apply_version(index, version);
         }
-        self.append(DiskRecord::AllVersions { regime, versions: self.versions.encode() }, ctx);
+        self.append(
+            DiskRecord::AllVersions {
+                regime,
+                versions: self.versions.encode(),
+            },
+            ctx,
+        );
     }
 
     fn observe_drop(&self, index: usize, version: Version, ctx: &mut Ctx) {
         if self.drops_records(index, version) {
             let keys = self.list_records(index).map(|(key, _)| key).collect();
-            ctx.observe(Event::Dropped { partition: self.layout.partitions[index], keys });
+            ctx.observe(Event::Dropped {
+                partition: self.layout.partitions[index],
+                keys,
+            });
         }
     }
 
-    /// Stores `record` if it wins against the stored version. Of equal versions, the replicated one wins.
+    /// Stores `record` if it wins against the stored version. Of equal versions, the replicated one
+    /// wins.
     pub(super) fn merge(&mut self, key: u32, record: Record, ctx: &mut Ctx) {
-        match self.get(key).map_or(Ordering::Greater, |stored| record.compare(&stored, &self.config)) {
+        match self.get(key).map_or(Ordering::Greater, |stored| {
+            record.compare(&stored, &self.config)
+        }) {
             Ordering::Greater => self.put(key, record, ctx),
             Ordering::Equal if record.is_replicated => self.mark_replicated(key, record),
             _ => {}
@@ -174,7 +212,8 @@ impl Storage {
 
     pub(super) fn mark_replicated(&mut self, key: u32, record: Record) {
         let stored = self.records.get_mut(&self.locate(key));
-        if let Some(stored) = stored.filter(|stored| stored.compare(&record, &self.config).is_eq()) {
+        if let Some(stored) = stored.filter(|stored| stored.compare(&record, &self.config).is_eq())
+        {
             stored.is_replicated = true;
         }
     }
@@ -213,8 +252,15 @@ impl Storage {
     }
 
     fn compact(&mut self, ctx: &mut Ctx) {
-        let mut all = vec![DiskRecord::AllVersions { regime: self.regime, versions: self.versions.encode() }];
-        all.extend(self.records.iter().map(|(&(_, key), &record)| DiskRecord::Record { key, record }));
+        let mut all = vec![DiskRecord::AllVersions {
+            regime: self.regime,
+            versions: self.versions.encode(),
+        }];
+        all.extend(
+            self.records
+                .iter()
+                .map(|(&(_, key), &record)| DiskRecord::Record { key, record }),
+        );
         self.appends_until_compaction = MIN_COMPACTION_APPENDS + all.len();
         ctx.compact(all);
     }

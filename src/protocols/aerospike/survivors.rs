@@ -8,7 +8,8 @@ use super::record::Record;
 use crate::base::HashTable;
 use crate::process::{FinalState, Lineage};
 
-/// The lineage of each version that a master has written. All nodes share the table, so that records stay small.
+/// The lineage of each version that a master has written. All nodes share the table, so that
+/// records stay small.
 #[derive(Clone, Default)]
 pub(super) struct Lineages(Rc<RefCell<HashTable<VersionId, Lineage>>>);
 
@@ -23,7 +24,9 @@ impl Lineages {
     pub(super) fn add_version(&self, key: u32, record: Record, parent: Option<VersionId>) {
         let mut lineage = parent.map(|parent| self.find(parent)).unwrap_or_default();
         lineage.add_write(key, record.value);
-        self.0.borrow_mut().insert(identify_version(key, record), lineage);
+        self.0
+            .borrow_mut()
+            .insert(identify_version(key, record), lineage);
     }
 
     fn find(&self, version: VersionId) -> Lineage {
@@ -31,13 +34,19 @@ impl Lineages {
     }
 }
 
-/// The version that wins all conflicts survives. In SC, a partition waits for the nodes with its data. In AP, the
-/// running nodes serve every partition, so a version does not survive on a node that never returns.
+/// The version that wins all conflicts survives. In SC, a partition waits for the nodes with its
+/// data. In AP, the running nodes serve every partition, so a version does not survive on a node
+/// that never returns.
 pub(super) fn list_surviving_writes(state: &FinalState<Aerospike>) -> Vec<Lineage> {
-    let Some(first) = state.nodes().next() else { return Vec::new() };
+    let Some(first) = state.nodes().next() else {
+        return Vec::new();
+    };
     let counts_disks = first.config.is_consistent() || state.running.is_empty();
-    let nodes: Vec<&Aerospike> =
-        if counts_disks { state.nodes().collect() } else { [&state.running[..], &state.returning].concat() };
+    let nodes: Vec<&Aerospike> = if counts_disks {
+        state.nodes().collect()
+    } else {
+        [&state.running[..], &state.returning].concat()
+    };
 
     let find_survivor = |&key: &u32| {
         let winner = match find_settled_master(&nodes, key) {
@@ -52,13 +61,16 @@ pub(super) fn list_surviving_writes(state: &FinalState<Aerospike>) -> Vec<Lineag
     state.keys.iter().filter_map(find_survivor).collect()
 }
 
-/// Returns the master of `key` if no conflict is left to resolve. Clients then get only this master's version,
-/// even if another node has a later one.
+/// Returns the master of `key` if no conflict is left to resolve. Clients then get only this
+/// master's version, even if another node has a later one.
 fn find_settled_master<'a>(nodes: &[&'a Aerospike], key: u32) -> Option<&'a Aerospike> {
     let is_settled_master = |master: &&Aerospike| {
         let role = master.roles.get(master.layout.index_of_key(key));
-        role.is_some_and(|role| role.master == master.id && role.list_duplicates(master.id).is_empty())
-            && nodes.iter().all(|node| node.cluster.key == master.cluster.key)
+        role.is_some_and(|role| {
+            role.master == master.id && role.list_duplicates(master.id).is_empty()
+        }) && nodes
+            .iter()
+            .all(|node| node.cluster.key == master.cluster.key)
     };
     nodes.iter().copied().find(is_settled_master)
 }

@@ -4,7 +4,8 @@
 //!
 //! 1. It asks the duplicates for their versions, and stores the winner.
 //! 2. In SC, it re-replicates a version that may be missing on a replica.
-//! 3. It stores a write and sends it to all replicas. For a linearizable read, the replicas confirm the regime.
+//! 3. It stores a write and sends it to all replicas. For a linearizable read, the replicas confirm
+//!    the regime.
 //!
 //! A master never rolls a write back. After a timeout or a cluster change, the write is in doubt.
 
@@ -52,29 +53,41 @@ impl Aerospike {
         let (partition, command) = (request.command.partition(), request.command);
         let index = self.layout.index_of(partition);
         let role = match self.roles.get(index) {
-            _ if self.exchange.is_running() => return reject(request, Rejection::ClusterChange, ctx),
+            _ if self.exchange.is_running() => {
+                return reject(request, Rejection::ClusterChange, ctx);
+            }
             _ if self.stuck_partitions.contains(&partition) => {
                 return reject(request, Rejection::KeyBusy, ctx);
             }
             None => return reject(request, Rejection::PartitionUnavailable, ctx),
             Some(role) if role.master == self.id => role,
-            Some(_) if request.proxy.is_some() => return reject(request, Rejection::ClusterChange, ctx),
+            Some(_) if request.proxy.is_some() => {
+                return reject(request, Rejection::ClusterChange, ctx);
+            }
             Some(role) => {
                 ctx.observe(Event::Proxied);
                 return ctx.send(role.master, Fabric::Proxy(self.cluster.key, request).into());
             }
         };
-        let Some(key) = command.key() else { return self.scan(request, index, &role, ctx) };
+        let Some(key) = command.key() else {
+            return self.scan(request, index, &role, ctx);
+        };
         let is_local = !self.config.is_consistent() && self.config.read_mode_ap == ReadModeAp::One;
         if is_local && !command.is_write() {
             let record = self.storage.get(key);
             if role.list_duplicates(self.id).is_empty() {
                 ctx.observe(Event::Read { key, record });
             }
-            return respond(request, Response::Done(Answer::Value(record.map(|record| record.value))), ctx);
+            return respond(
+                request,
+                Response::Done(Answer::Value(record.map(|record| record.value))),
+                ctx,
+            );
         }
         match self.transactions.get_mut(&key) {
-            Some(running) if running.queue.len() >= MAX_QUEUED => reject(request, Rejection::KeyBusy, ctx),
+            Some(running) if running.queue.len() >= MAX_QUEUED => {
+                reject(request, Rejection::KeyBusy, ctx)
+            }
             Some(running) => running.queue.push_back(request),
             None => self.advance(key, request, false, self.tick, ctx),
         }
@@ -84,9 +97,14 @@ impl Aerospike {
         if !role.list_duplicates(self.id).is_empty() {
             return reject(request, Rejection::ClusterChange, ctx);
         }
-        let records: Vec<_> =
-            self.storage.list_records(index).filter(|(_, record)| !record.is_tombstone()).collect();
-        ctx.observe(Event::Scanned { records: records.len() });
+        let records: Vec<_> = self
+            .storage
+            .list_records(index)
+            .filter(|(_, record)| !record.is_tombstone())
+            .collect();
+        ctx.observe(Event::Scanned {
+            records: records.len(),
+        });
         respond(request, Response::Scanned(records.into()), ctx);
     }
 
@@ -99,7 +117,10 @@ impl Aerospike {
         started_at_tick: u64,
         ctx: &mut Ctx,
     ) {
-        let Some(role) = self.roles.get(self.layout.index_of_key(key)).filter(|role| role.master == self.id)
+        let Some(role) = self
+            .roles
+            .get(self.layout.index_of_key(key))
+            .filter(|role| role.master == self.id)
         else {
             return reject(request, Rejection::ClusterChange, ctx);
         };
@@ -109,16 +130,26 @@ impl Aerospike {
         };
         let waiting_for = match phase {
             Phase::ResolvingDuplicates => role.list_duplicates(self.id),
-            Phase::CheckingRegime(..) if !self.needs_regime_check(request.command) => NodeSet::EMPTY,
+            Phase::CheckingRegime(..) if !self.needs_regime_check(request.command) => {
+                NodeSet::EMPTY
+            }
             Phase::Replicating(_) if self.config.has_bug(Bug::SkipsReplication) => NodeSet::EMPTY,
             _ => role.plan.replicas.without(self.id),
         };
         self.rounds += 1;
         let (round, sent_at_tick, queue) = (self.rounds, self.tick, VecDeque::new());
-        let transaction =
-            Transaction { request, started_at_tick, sent_at_tick, round, phase, waiting_for, queue };
+        let transaction = Transaction {
+            request,
+            started_at_tick,
+            sent_at_tick,
+            round,
+            phase,
+            waiting_for,
+            queue,
+        };
         transaction.send(self.cluster.key, key, ctx);
-        let is_asynchronous = self.config.commit_level == CommitLevel::Master && !self.config.is_consistent();
+        let is_asynchronous =
+            self.config.commit_level == CommitLevel::Master && !self.config.is_consistent();
         if waiting_for.is_empty() || is_asynchronous && matches!(phase, Phase::Replicating(_)) {
             self.finish_phase(key, transaction, ctx);
         } else {
@@ -155,27 +186,46 @@ impl Aerospike {
             return Err(Rejection::ClockSkew);
         }
         if let Some(record) = unreplicated {
-            // The current regime makes this version win against unreplicated versions on missing nodes.
-            let record = Record { regime: role.regime, ..record };
+            // The current regime makes this version win against unreplicated versions on missing
+            // nodes.
+            let record = Record {
+                regime: role.regime,
+                ..record
+            };
             self.storage.put(key, record, ctx);
             return Ok(Phase::ReReplicating(record));
         }
-        ctx.observe(Event::Read { key, record: stored });
+        ctx.observe(Event::Read {
+            key,
+            record: stored,
+        });
         let value = match self.evaluate(command, stored) {
             Ok(value) => value,
             Err(answer) => return Ok(Phase::CheckingRegime(role.regime, answer)),
         };
         let generation = stored.map_or(1, |record| record.generation + 1);
         // The update time of a record never decreases, even if the clock of the master does.
-        let updated =
-            stored.map_or(ctx.now(), |record| ctx.now().max(record.updated + SimDuration::from_ns(1)));
-        let record = Record { value, regime: role.regime, generation, updated, is_replicated: false };
-        ctx.observe(Event::Written { key, record, parent: stored });
+        let updated = stored.map_or(ctx.now(), |record| {
+            ctx.now().max(record.updated + SimDuration::from_ns(1))
+        });
+        let record = Record {
+            value,
+            regime: role.regime,
+            generation,
+            updated,
+            is_replicated: false,
+        };
+        ctx.observe(Event::Written {
+            key,
+            record,
+            parent: stored,
+        });
         let parent = match command {
-            // A restore brings back the writes up to the backup, and discards the writes that it overwrites.
-            Command::Restore { value, generation, .. } => {
-                Some((key, find_backed_up_value(value), generation))
-            }
+            // A restore brings back the writes up to the backup, and discards the writes that it
+            // overwrites.
+            Command::Restore {
+                value, generation, ..
+            } => Some((key, find_backed_up_value(value), generation)),
             _ => stored.map(|stored| identify_version(key, stored)),
         };
         self.lineages.add_version(key, record, parent);
@@ -193,10 +243,16 @@ impl Aerospike {
         match command {
             Command::Read { .. } | Command::Scan(_) => Err(Answer::Value(current)),
             Command::Write { value, .. } => Ok(value),
-            Command::Cas { old, new, .. } => (current == Some(old)).then_some(new).ok_or(Answer::CasFailed),
-            Command::Restore { value, generation, .. } => {
+            Command::Cas { old, new, .. } => (current == Some(old))
+                .then_some(new)
+                .ok_or(Answer::CasFailed),
+            Command::Restore {
+                value, generation, ..
+            } => {
                 let overwrites = match self.config.restore_policy {
-                    RestorePolicy::Generation => stored.is_some_and(|record| record.generation < generation),
+                    RestorePolicy::Generation => {
+                        stored.is_some_and(|record| record.generation < generation)
+                    }
                     RestorePolicy::NoGeneration => true,
                     RestorePolicy::Unique => false,
                 };
@@ -208,7 +264,13 @@ impl Aerospike {
     }
 
     fn finish_phase(&mut self, key: u32, transaction: Transaction, ctx: &mut Ctx) {
-        let Transaction { request, started_at_tick, phase, queue, .. } = transaction;
+        let Transaction {
+            request,
+            started_at_tick,
+            phase,
+            queue,
+            ..
+        } = transaction;
         match phase {
             Phase::ResolvingDuplicates => self.advance(key, request, true, started_at_tick, ctx),
             Phase::ReReplicating(record) => {
@@ -221,7 +283,9 @@ impl Aerospike {
             }
             Phase::CheckingRegime(_, answer) => respond(request, Response::Done(answer), ctx),
         }
-        queue.into_iter().for_each(|request| self.on_command(request, ctx));
+        queue
+            .into_iter()
+            .for_each(|request| self.on_command(request, ctx));
     }
 
     fn commit(&mut self, key: u32, record: Record, ctx: &mut Ctx) {
@@ -229,16 +293,24 @@ impl Aerospike {
             self.storage.mark_replicated(key, record);
             return ctx.observe(Event::committed(key, record));
         }
-        let Some(role) = self.roles.get(self.layout.index_of_key(key)) else { return };
+        let Some(role) = self.roles.get(self.layout.index_of_key(key)) else {
+            return;
+        };
         let holders = match self.config.commit_level {
             CommitLevel::All => role.plan.replicas,
             // A migration that has already started does not contain the write.
-            CommitLevel::Master if role.plan.final_master != self.id || !role.unfilled.is_empty() => {
+            CommitLevel::Master
+                if role.plan.final_master != self.id || !role.unfilled.is_empty() =>
+            {
                 NodeSet::EMPTY
             }
             CommitLevel::Master => NodeSet::of(self.id),
         };
-        ctx.observe(Event::Acknowledged { key, record, holders });
+        ctx.observe(Event::Acknowledged {
+            key,
+            record,
+            holders,
+        });
     }
 
     pub(super) fn on_transaction_message(
@@ -253,7 +325,9 @@ impl Aerospike {
             matches!(step, Step::ReplicaWrite(_)) && self.config.has_bug(Bug::AcceptsOldRegime);
         let role = self.roles.get_own_mut(self.layout.index_of_key(key));
         let is_current = cluster == self.cluster.key && !self.exchange.is_running();
-        let Some(role) = role.filter(|_| is_current || is_old_write) else { return };
+        let Some(role) = role.filter(|_| is_current || is_old_write) else {
+            return;
+        };
         let step = match step {
             Step::DuplicateRequest => Step::DuplicateResponse(self.storage.get(key)),
             Step::ReplicaWrite(Record { regime, .. }) | Step::RegimeCheck(regime)
@@ -265,8 +339,16 @@ impl Aerospike {
             Step::ReplicaWrite(record) => {
                 role.regime = role.regime.max(record.regime);
                 // With two replicas, the master is the only other replica.
-                let is_replicated = self.config.is_consistent() && role.plan.replicas.with(from).len() == 2;
-                self.storage.merge(key, Record { is_replicated, ..record }, ctx);
+                let is_replicated =
+                    self.config.is_consistent() && role.plan.replicas.with(from).len() == 2;
+                self.storage.merge(
+                    key,
+                    Record {
+                        is_replicated,
+                        ..record
+                    },
+                    ctx,
+                );
                 if is_replicated {
                     ctx.observe(Event::committed(key, record));
                 }
@@ -274,7 +356,10 @@ impl Aerospike {
             }
             _ => return self.on_transaction_response(from, message, ctx),
         };
-        ctx.send(from, Fabric::Transaction(cluster, TransactionMessage { key, round, step }).into());
+        ctx.send(
+            from,
+            Fabric::Transaction(cluster, TransactionMessage { key, round, step }).into(),
+        );
     }
 
     fn on_transaction_response(
@@ -283,7 +368,11 @@ impl Aerospike {
         TransactionMessage { key, round, step }: TransactionMessage,
         ctx: &mut Ctx,
     ) {
-        let Some(running) = self.transactions.get_mut(&key).filter(|running| running.round == round) else {
+        let Some(running) = self
+            .transactions
+            .get_mut(&key)
+            .filter(|running| running.round == round)
+        else {
             return;
         };
         running.waiting_for = running.waiting_for.without(from);
@@ -304,7 +393,10 @@ impl Aerospike {
     }
 
     pub(super) fn resend_transactions(&mut self, ctx: &mut Ctx) {
-        let (timeout, mut expired) = (self.config.count_ticks(self.config.transaction_timeout), Vec::new());
+        let (timeout, mut expired) = (
+            self.config.count_ticks(self.config.transaction_timeout),
+            Vec::new(),
+        );
         for (&key, running) in &mut self.transactions {
             if self.tick - running.started_at_tick > timeout {
                 expired.push(key);
@@ -313,7 +405,9 @@ impl Aerospike {
                 running.send(self.cluster.key, key, ctx);
             }
         }
-        expired.into_iter().for_each(|key| self.abort(key, Rejection::Timeout, ctx));
+        expired
+            .into_iter()
+            .for_each(|key| self.abort(key, Rejection::Timeout, ctx));
     }
 
     pub(super) fn abort_all_transactions(&mut self, ctx: &mut Ctx) {
@@ -323,14 +417,24 @@ impl Aerospike {
     }
 
     fn abort(&mut self, key: u32, reason: Rejection, ctx: &mut Ctx) {
-        let Some(Transaction { request, phase, queue, .. }) = self.transactions.remove(&key) else { return };
+        let Some(Transaction {
+            request,
+            phase,
+            queue,
+            ..
+        }) = self.transactions.remove(&key)
+        else {
+            return;
+        };
         match phase {
             Phase::Replicating(_) if !self.config.has_bug(Bug::FailsWriteInDoubt) => {
                 respond(request, Response::InDoubt, ctx);
             }
             _ => reject(request, reason, ctx),
         }
-        queue.into_iter().for_each(|request| reject(request, reason, ctx));
+        queue
+            .into_iter()
+            .for_each(|request| reject(request, reason, ctx));
     }
 }
 
@@ -344,17 +448,38 @@ impl Transaction {
         for node in self.waiting_for.iter() {
             ctx.send(
                 node,
-                Fabric::Transaction(cluster, TransactionMessage { key, round: self.round, step }).into(),
+                Fabric::Transaction(
+                    cluster,
+                    TransactionMessage {
+                        key,
+                        round: self.round,
+                        step,
+                    },
+                )
+                .into(),
             );
         }
     }
 }
 
 fn reject(request: ClientCommand, reason: Rejection, ctx: &mut Ctx) {
-    respond(request, Response::Rejected { attempt: request.attempt, reason }, ctx);
+    respond(
+        request,
+        Response::Rejected {
+            attempt: request.attempt,
+            reason,
+        },
+        ctx,
+    );
 }
 
-fn respond(ClientCommand { client, id, proxy, .. }: ClientCommand, response: Response, ctx: &mut Ctx) {
+fn respond(
+    ClientCommand {
+        client, id, proxy, ..
+    }: ClientCommand,
+    response: Response,
+    ctx: &mut Ctx,
+) {
     match proxy {
         Some(proxy) => ctx.send(proxy, Fabric::ProxyResponse(client, id, response).into()),
         None => ctx.reply(client, id, response),

@@ -1,5 +1,5 @@
-//! Stores the versions of all partitions. In a large cluster, a node has no data of most partitions, and all these
-//! partitions have the same version.
+//! Stores the versions of all partitions. In a large cluster, a node has no data of most
+//! partitions, and all these partitions have the same version.
 
 use std::ops::Index;
 use std::rc::Rc;
@@ -16,7 +16,10 @@ pub(super) struct Versions {
 
 impl Versions {
     pub(super) fn new(partitions: usize) -> Self {
-        Versions { positions: vec![0; partitions], values: vec![Version::default()] }
+        Versions {
+            positions: vec![0; partitions],
+            values: vec![Version::default()],
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -24,7 +27,9 @@ impl Versions {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Version> {
-        self.positions.iter().map(|position| &self.values[usize::from(*position)])
+        self.positions
+            .iter()
+            .map(|position| &self.values[usize::from(*position)])
     }
 
     pub(super) fn set(&mut self, index: usize, version: Version) {
@@ -63,7 +68,8 @@ impl Index<usize> for Versions {
     }
 }
 
-/// The versions of all partitions, run-length encoded. Each run stores the index after its last partition.
+/// The versions of all partitions, run-length encoded. Each run stores the index after its last
+/// partition.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct VersionRuns(Rc<[(usize, Version)]>);
 
@@ -100,12 +106,21 @@ mod tests {
                     old.regime = number;
                     versions.set(index, *old);
                 } else {
-                    plain.iter_mut().for_each(|version| version.promised = number);
+                    plain
+                        .iter_mut()
+                        .for_each(|version| version.promised = number);
                     versions.change_all(|version| version.promised = number);
                 }
                 let runs = versions.encode();
-                assert!(versions.iter().eq(&plain) && runs.iter().eq(&plain), "seed {seed}");
-                assert_eq!(runs.0.len(), plain.chunk_by(Version::eq).count(), "seed {seed}");
+                assert!(
+                    versions.iter().eq(&plain) && runs.iter().eq(&plain),
+                    "seed {seed}"
+                );
+                assert_eq!(
+                    runs.0.len(),
+                    plain.chunk_by(Version::eq).count(),
+                    "seed {seed}"
+                );
             }
         }
     }

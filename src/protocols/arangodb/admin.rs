@@ -1,4 +1,5 @@
-//! The commands of operators, and their validation. Any node accepts a command, and `operator` executes it.
+//! The commands of operators, and their validation. Any node accepts a command, and `operator`
+//! executes it.
 
 use super::config::{Config, Role};
 use super::ids::{ServerId, ShardId};
@@ -8,7 +9,11 @@ use crate::process::Payload;
 /// The Agency leader chooses missing arguments at random.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Admin {
-    MoveShard { shard: Option<ShardId>, from: Option<ServerId>, to: Option<ServerId> },
+    MoveShard {
+        shard: Option<ShardId>,
+        from: Option<ServerId>,
+        to: Option<ServerId>,
+    },
     CleanOut(Option<ServerId>),
     ScaleDbServers(Option<u32>),
     ScaleCoordinators(Option<u32>),
@@ -28,7 +33,13 @@ const fn declare(
     needs: &'static str,
     doc: &'static str,
 ) -> AdminCommand {
-    AdminCommand { name, doc, nodes, changes_members: false, needs }
+    AdminCommand {
+        name,
+        doc,
+        nodes,
+        changes_members: false,
+        needs,
+    }
 }
 
 impl Admin {
@@ -37,22 +48,22 @@ impl Admin {
             "move-shard",
             AdminArguments::Numbers(&["SHARD", "FROM", "TO"]),
             "",
-            "Moves a replica of a shard from one DB server to another. If `FROM` leads the shard, the \
-             leadership moves too. Missing arguments are random.",
+            "Moves a replica of a shard from one DB server to another. If `FROM` leads the \
+             shard, the leadership moves too. Missing arguments are random.",
         ),
         declare(
             "clean-out",
             AdminArguments::UpTo(&["NODE"]),
             "",
-            "Moves all shards away from a DB server, by default a random one. The server is then a spare, \
-             and can be switched off.",
+            "Moves all shards away from a DB server, by default a random one. The server is then \
+             a spare, and can be switched off.",
         ),
         declare(
             "scale-dbservers",
             AdminArguments::Numbers(&["COUNT"]),
             "",
-            "Sets the number of DB servers that store shards, by default to a random number. The Agency \
-             moves shards to spares, or cleans out the servers with the highest ids.",
+            "Sets the number of DB servers that store shards, by default to a random number. The \
+             Agency moves shards to spares, or cleans out the servers with the highest ids.",
         ),
         declare(
             "scale-coordinators",
@@ -64,7 +75,8 @@ impl Admin {
             "upgrade",
             AdminArguments::None,
             NEEDS_SCHEDULER,
-            "Restarts one node at a time with a new version: agents, then DB servers, then coordinators.",
+            "Restarts one node at a time with a new version: agents, then DB servers, then \
+             coordinators.",
         ),
         declare(
             "kill-task",
@@ -76,14 +88,15 @@ impl Admin {
             "dump",
             AdminArguments::None,
             "",
-            "Copies one shard after another to the target node, and checks whether the copies form a \
-             consistent snapshot.",
+            "Copies one shard after another to the target node, and checks whether the copies \
+             form a consistent snapshot.",
         ),
         declare(
             "restore",
             AdminArguments::None,
             "[arangodb]\nallow_restore = true\n\n",
-            "Overwrites one shard after another with the last dump of the target node. Later writes are lost.",
+            "Overwrites one shard after another with the last dump of the target node. Later \
+             writes are lost.",
         ),
     ];
 
@@ -95,9 +108,11 @@ impl Admin {
         let number = |position: usize| numbers.get(position).copied();
         let server = |position| number(position).map(ServerId);
         Some(match name {
-            "move-shard" => {
-                Admin::MoveShard { shard: number(0).map(|id| id as ShardId), from: server(1), to: server(2) }
-            }
+            "move-shard" => Admin::MoveShard {
+                shard: number(0).map(|id| id as ShardId),
+                from: server(1),
+                to: server(2),
+            },
             "clean-out" => Admin::CleanOut(server(0)),
             "scale-dbservers" => Admin::ScaleDbServers(number(0)),
             "scale-coordinators" => Admin::ScaleCoordinators(number(0)),
@@ -112,7 +127,9 @@ impl Admin {
     pub(super) fn find_command_problem(request: &AdminRequest<'_>) -> Option<KeyProblem> {
         let config = Config::from_settings(request.settings, &[]);
         let command = Admin::parse(request.command).filter(|_| config.has_valid_size())?;
-        command.explain_missing_effect(&config).map(|message| KeyProblem::new("command", message))
+        command
+            .explain_missing_effect(&config)
+            .map(|message| KeyProblem::new("command", message))
     }
 
     /// Returns `None` if the command can have an effect.
@@ -123,7 +140,12 @@ impl Admin {
         };
         let check_server = |server: Option<ServerId>| {
             let first = config.servers_of(Role::DbServer).iter().next()?.0;
-            check_range("the id of a DB server", server.map(|id| id.0), first, first + config.dbservers - 1)
+            check_range(
+                "the id of a DB server",
+                server.map(|id| id.0),
+                first,
+                first + config.dbservers - 1,
+            )
         };
         match self {
             Admin::MoveShard { .. } | Admin::CleanOut(_) | Admin::ScaleDbServers(_)
@@ -135,24 +157,30 @@ impl Admin {
                 let is_same = from.is_some() && from == to;
                 check_range("the shard", shard.map(|id| id as u32), 0, config.shards - 1)
                     .or_else(|| check_server(from).or_else(|| check_server(to)))
-                    .or_else(|| is_same.then(|| "`FROM` and `TO` must be different servers".to_owned()))
+                    .or_else(|| {
+                        is_same.then(|| "`FROM` and `TO` must be different servers".to_owned())
+                    })
             }
-            Admin::CleanOut(_) if config.dbservers == config.replication_factor => {
-                Some("a clean-out needs more DB servers than `arangodb.replication_factor`".to_owned())
-            }
+            Admin::CleanOut(_) if config.dbservers == config.replication_factor => Some(
+                "a clean-out needs more DB servers than `arangodb.replication_factor`".to_owned(),
+            ),
             Admin::CleanOut(server) => check_server(server),
-            Admin::ScaleDbServers(count) => {
-                check_range("the number of DB servers", count, config.replication_factor, config.dbservers)
-            }
+            Admin::ScaleDbServers(count) => check_range(
+                "the number of DB servers",
+                count,
+                config.replication_factor,
+                config.dbservers,
+            ),
             Admin::ScaleCoordinators(count) => {
                 check_range("the number of coordinators", count, 1, config.coordinators)
             }
             Admin::Upgrade | Admin::KillTask if config.schedulers == 0 => {
                 Some("the command needs a scheduler: set `arangodb.schedulers = 1`".to_owned())
             }
-            Admin::Restore if !config.allow_restore => {
-                Some("a restore discards acknowledged writes: set `arangodb.allow_restore = true`".to_owned())
-            }
+            Admin::Restore if !config.allow_restore => Some(
+                "a restore discards acknowledged writes: set `arangodb.allow_restore = true`"
+                    .to_owned(),
+            ),
             Admin::Upgrade | Admin::KillTask | Admin::Dump | Admin::Restore => None,
         }
     }

@@ -1,7 +1,8 @@
-//! A server's copy of the Agency's data (`Cluster/AgencyCache.cpp`), its heartbeats, and its transactions.
+//! A server's copy of the Agency's data (`Cluster/AgencyCache.cpp`), its heartbeats, and its
+//! transactions.
 //!
-//! Heartbeats and transactions go to all agents, and only the leader handles them. The leader sends each new
-//! revision to the servers that have sent it a heartbeat, which models long polling.
+//! Heartbeats and transactions go to all agents, and only the leader handles them. The leader sends
+//! each new revision to the servers that have sent it a heartbeat, which models long polling.
 
 use std::sync::Arc;
 
@@ -16,13 +17,19 @@ pub(super) struct AgencyCache {
     pub(super) config: Config,
     pub(super) id: ServerId,
     pub(super) reboot_id: u64,
-    /// Invariant: the state contains `reboot_id`, so it is newer than all that the server knew before its start.
+    /// Invariant: the state contains `reboot_id`, so it is newer than all that the server knew
+    /// before its start.
     state: Option<Arc<AgencyState>>,
 }
 
 impl AgencyCache {
     pub(super) fn new(config: &Config, id: ServerId, reboot_id: u64) -> Self {
-        AgencyCache { config: *config, id, reboot_id, state: None }
+        AgencyCache {
+            config: *config,
+            id,
+            reboot_id,
+            state: None,
+        }
     }
 
     /// Returns `None` until the Agency has registered the start of this server.
@@ -41,7 +48,10 @@ impl AgencyCache {
             }
             return false;
         }
-        let is_newer = self.state.as_ref().is_none_or(|known| known.revision < state.revision);
+        let is_newer = self
+            .state
+            .as_ref()
+            .is_none_or(|known| known.revision < state.revision);
         if is_newer {
             self.state = Some(state);
         }
@@ -51,13 +61,24 @@ impl AgencyCache {
     pub(super) fn send_heartbeat(&self, lost_shards: u64, ctx: &mut Ctx) {
         let revision = self.state.as_ref().map_or(0, |state| state.revision);
         for agent in self.config.agent_ids() {
-            ctx.send_now(agent.node(), Message::Heartbeat { revision, lost_shards });
+            ctx.send_now(
+                agent.node(),
+                Message::Heartbeat {
+                    revision,
+                    lost_shards,
+                },
+            );
         }
     }
 
     pub(super) fn transact(&self, transaction: &Transaction, ctx: &mut Ctx) {
         for agent in self.config.agent_ids() {
-            ctx.send(agent.node(), Message::Transact { transaction: transaction.clone() });
+            ctx.send(
+                agent.node(),
+                Message::Transact {
+                    transaction: transaction.clone(),
+                },
+            );
         }
     }
 }

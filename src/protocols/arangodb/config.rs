@@ -8,8 +8,8 @@ use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Variation, ch
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::moments::{
-    CAMPAIGNING, COMMITTED, COMPACTED, DEPOSED, ELECTED, FIRST_COMMIT, SNAPSHOT_INSTALLED, STORED, TRUNCATED,
-    VOTED,
+    CAMPAIGNING, COMMITTED, COMPACTED, DEPOSED, ELECTED, FIRST_COMMIT, SNAPSHOT_INSTALLED, STORED,
+    TRUNCATED, VOTED,
 };
 use crate::protocols::ms;
 use crate::protocols::planted_bugs::planted_bugs;
@@ -24,7 +24,10 @@ pub(super) const SECTION: Section = Section {
 };
 
 const SERVERS: KeyKind = KeyKind::count(1..=63, "servers");
-const TIMER: KeyKind = KeyKind::Duration { min: SimDuration::from_ms(1), max: SimDuration::from_secs(3_600) };
+const TIMER: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ms(1),
+    max: SimDuration::from_secs(3_600),
+};
 
 settings! {
     /// The settings of a cluster.
@@ -32,82 +35,84 @@ settings! {
     pub(crate) struct Config {
         /// Number of coordinators, which receive the requests of clients.
         pub(super) coordinators: u32 = 2, KeyKind::NodesOfRole;
-        /// Number of agents, which must be odd. The agents store the configuration and supervise the DB
-        /// servers.
+        /// Number of agents, which must be odd. The agents store the configuration and supervise
+        /// the DB servers.
         pub(crate) agents: u32 = 3, KeyKind::NodesOfRole;
         /// Number of DB servers, which store the shards.
         pub(super) dbservers: u32 = 3, KeyKind::NodesOfRole;
-        /// Number of asynchronous secondaries: 0, or at least one for each DB server. Secondaries replace
-        /// the synchronous followers. The scheduler gives each DB server a secondary on another host, and
-        /// keeps the other secondaries as spares.
+        /// Number of asynchronous secondaries: 0, or at least one for each DB server. Secondaries
+        /// replace the synchronous followers. The scheduler gives each DB server a secondary on
+        /// another host, and keeps the other secondaries as spares.
         pub(super) secondaries: u32 = 0, KeyKind::NodesOfOptionalRole;
-        /// Number of schedulers, 0 or 1. A scheduler starts, restarts and upgrades the other nodes, and
-        /// fails over to secondaries. Without a scheduler, nodes start by themselves.
+        /// Number of schedulers, 0 or 1. A scheduler starts, restarts and upgrades the other nodes,
+        /// and fails over to secondaries. Without a scheduler, nodes start by themselves.
         pub(super) schedulers: u32 = 0, KeyKind::NodesOfOptionalRole;
-        /// Number of DB servers that store shards at the start. The other DB servers are spares for the
-        /// command `scale-dbservers`. By default, there are no spares.
+        /// Number of DB servers that store shards at the start. The other DB servers are spares for
+        /// the command `scale-dbservers`. By default, there are no spares.
         pub(super) active_dbservers: u32 = dbservers, SERVERS;
-        /// Number of coordinators that serve clients at the start. The other coordinators are spares, and
-        /// refuse requests. By default, there are no spares.
+        /// Number of coordinators that serve clients at the start. The other coordinators are
+        /// spares, and refuse requests. By default, there are no spares.
         pub(super) active_coordinators: u32 = coordinators, SERVERS;
         /// Number of shards of the collection. The shard of a key is the key modulo `shards`.
         pub(super) shards: u32 = 3, KeyKind::count(1..=64, "shards");
-        /// Number of replicas of each shard, including the leader. The default is 2, or 1 in a cluster with
-        /// secondaries or with one DB server.
+        /// Number of replicas of each shard, including the leader. The default is 2, or 1 in a
+        /// cluster with secondaries or with one DB server.
         pub(super) replication_factor: u32 = if secondaries > 0 { 1 } else { active_dbservers.min(2) }, SERVERS;
-        /// Minimum number of in-sync replicas, including the leader. With fewer in-sync replicas, a shard
-        /// refuses writes. Random faults damage fewer disks than `write_concern`.
+        /// Minimum number of in-sync replicas, including the leader. With fewer in-sync replicas, a
+        /// shard refuses writes. Random faults damage fewer disks than `write_concern`.
         pub(super) write_concern: u32 = 1, SERVERS;
-        /// If true, a shard leader answers a read only after its in-sync followers have confirmed its
-        /// leadership. Documents are then linearizable. ArangoDB has no such setting: a deposed leader can
-        /// serve stale reads.
+        /// If true, a shard leader answers a read only after its in-sync followers have confirmed
+        /// its leadership. Documents are then linearizable. ArangoDB has no such setting: a deposed
+        /// leader can serve stale reads.
         pub(super) fence_reads: bool = false;
-        /// If true, the Agency appoints the next leader of a moving shard as soon as the old leader has
-        /// resigned, and coordinators retry at once. ArangoDB has no such setting: a shard waits for the next
-        /// round of the supervision.
+        /// If true, the Agency appoints the next leader of a moving shard as soon as the old leader
+        /// has resigned, and coordinators retry at once. ArangoDB has no such setting: a shard
+        /// waits for the next round of the supervision.
         pub(super) prompt_handover: bool = false;
         /// Number of log entries between two snapshots of an agent.
         pub(crate) compaction_step: u64 = 1000, KeyKind::count(1..=1_000_000_000, "entries");
-        /// Number of old log entries that an agent keeps after a snapshot. An agent that lags further receives
-        /// the snapshot.
+        /// Number of old log entries that an agent keeps after a snapshot. An agent that lags
+        /// further receives the snapshot.
         pub(crate) compaction_keep: u64 = 50000, KeyKind::count(0..=1_000_000_000, "entries");
-        /// If true, the command `restore` overwrites the collection with the last dump. The consistency checks
-        /// then report the discarded writes. Random faults can also send the command.
+        /// If true, the command `restore` overwrites the collection with the last dump. The
+        /// consistency checks then report the discarded writes. Random faults can also send the
+        /// command.
         pub(super) allow_restore: bool = false;
-        /// Defaults of all timers. With `3.12`, the timers are those of ArangoDB 3.12. With `classic`, a
-        /// leader drops a follower after 3 s, and the Agency replaces a leader after 15 s. With `fast`, a
-        /// failover takes less than a second.
+        /// Defaults of all timers. With `3.12`, the timers are those of ArangoDB 3.12. With
+        /// `classic`, a leader drops a follower after 3 s, and the Agency replaces a leader after
+        /// 15 s. With `fast`, a failover takes less than a second.
         pub(super) timers: Timers = "3.12";
-        /// Time without a heartbeat after which a DB server is FAILED, and its shards get other leaders. The
-        /// default is 10 s (`3.12`), 15 s (`classic`) or 600 ms (`fast`).
+        /// Time without a heartbeat after which a DB server is FAILED, and its shards get other
+        /// leaders. The default is 10 s (`3.12`), 15 s (`classic`) or 600 ms (`fast`).
         pub(super) grace: SimDuration = timers.select_ms([10_000, 15_000, 600]), TIMER;
-        /// Time without a heartbeat after which a DB server is BAD, and cannot become a leader. The default
-        /// is 5 s or 300 ms (`fast`), but at most `grace`.
+        /// Time without a heartbeat after which a DB server is BAD, and cannot become a leader. The
+        /// default is 5 s or 300 ms (`fast`), but at most `grace`.
         pub(super) ok_threshold: SimDuration = timers.select_ms([5_000, 5_000, 300]).min(grace), TIMER;
         /// Interval between the heartbeats of a server. The default is 1 s or 100 ms (`fast`).
         pub(super) heartbeat_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
-        /// Interval at which the Agency leader and the scheduler check the servers. The default is 1 s or
-        /// 100 ms (`fast`).
+        /// Interval at which the Agency leader and the scheduler check the servers. The default is
+        /// 1 s or 100 ms (`fast`).
         pub(super) supervision_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
-        /// Maximum time for which a new Agency leader waits for a heartbeat of every DB server before it
-        /// supervises. The default is 55 s or 800 ms (`fast`).
+        /// Maximum time for which a new Agency leader waits for a heartbeat of every DB server
+        /// before it supervises. The default is 55 s or 800 ms (`fast`).
         pub(super) first_grace: SimDuration = timers.select_ms([55_000, 55_000, 800]), TIMER;
-        /// Time after which a shard leader drops a follower that does not respond. The leader also drops a
-        /// FAILED follower. The default is 15 min (`3.12`), 3 s (`classic`) or 500 ms (`fast`).
+        /// Time after which a shard leader drops a follower that does not respond. The leader also
+        /// drops a FAILED follower. The default is 15 min (`3.12`), 3 s (`classic`) or 500 ms
+        /// (`fast`).
         pub(super) follower_timeout: SimDuration = timers.select_ms([900_000, 3_000, 500]), TIMER;
         /// Minimum election timeout of the agents. The default is 1 s or 200 ms (`fast`).
         pub(crate) election_timeout_min: SimDuration = timers.select_ms([1_000, 1_000, 200]), TIMER;
-        /// Maximum election timeout of the agents. The default is five times `election_timeout_min`, or
-        /// twice with `fast`.
+        /// Maximum election timeout of the agents. The default is five times
+        /// `election_timeout_min`, or twice with `fast`.
         pub(crate) election_timeout_max: SimDuration =
             election_timeout_min * if timers == Timers::Fast { 2 } else { 5 }, TIMER;
         /// Interval at which a secondary polls its primary. The default is 1 s or 100 ms (`fast`).
         pub(super) poll_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
-        /// Time without a status report after which the scheduler replaces a primary, a secondary or a
-        /// coordinator. The default is 60 s or 1 s (`fast`).
+        /// Time without a status report after which the scheduler replaces a primary, a secondary
+        /// or a coordinator. The default is 60 s or 1 s (`fast`).
         pub(super) task_timeout: SimDuration = timers.select_ms([60_000, 60_000, 1_000]), TIMER;
-        /// Time without a response from the Agency after which a primary that has a secondary refuses
-        /// writes. The default is 120 s or 2 s (`fast`).
+        /// Time without a response from the Agency after which a primary that has a secondary
+        /// refuses writes. The default is 120 s or 2 s (`fast`).
         pub(super) isolation_limit: SimDuration = timers.select_ms([120_000, 120_000, 2_000]), TIMER;
         /// The enabled planted bugs.
         pub(super) bugs: ArangoDbBugs => ArangoDbBugs::from_names(bugs);
@@ -165,7 +170,10 @@ impl Config {
     }
 
     pub(super) fn servers_of(&self, role: Role) -> ServerSet {
-        (0..self.nodes()).map(ServerId).filter(|server| self.role_of(*server) == role).collect()
+        (0..self.nodes())
+            .map(ServerId)
+            .filter(|server| self.role_of(*server) == role)
+            .collect()
     }
 
     pub(super) fn role_of(&self, server: ServerId) -> Role {
@@ -180,7 +188,9 @@ impl Config {
     /// Returns the DB servers and the secondaries, which swap their work in a failover.
     pub(super) fn data_servers(&self) -> ServerSet {
         let first = self.coordinators + self.agents;
-        (first..first + self.dbservers + self.secondaries).map(ServerId).collect()
+        (first..first + self.dbservers + self.secondaries)
+            .map(ServerId)
+            .collect()
     }
 
     pub(super) fn agent_ids(&self) -> impl Iterator<Item = ServerId> + use<> {
@@ -204,14 +214,19 @@ impl Config {
         self.heartbeat_interval.min(SimDuration::from_ms(200))
     }
 
-    /// Time after which a command without a response times out. It covers an election and a failover.
+    /// Time after which a command without a response times out. It covers an election and a
+    /// failover.
     pub(super) fn command_timeout(&self) -> SimDuration {
         self.election_timeout_max * 2 + self.grace
     }
 
     /// The time for one election of the agents and one failover.
     pub(super) fn usual_recovery_time(&self) -> SimDuration {
-        let launch = if self.schedulers > 0 { self.task_timeout } else { SimDuration::ZERO };
+        let launch = if self.schedulers > 0 {
+            self.task_timeout
+        } else {
+            SimDuration::ZERO
+        };
         let rounds = (self.supervision_interval + self.heartbeat_interval) * 4;
         self.election_timeout_max * 2 + self.first_grace.max(self.grace).max(launch) + rounds
     }
@@ -223,10 +238,38 @@ impl Config {
 
     /// Returns the settings of one node: the timers of `own`, and everything else of the cluster.
     pub(super) fn with_timers_of(self, own: &Config) -> Config {
-        let Config { coordinators, agents, dbservers, secondaries, schedulers, shards, .. } = self;
-        let Config { active_dbservers, active_coordinators, replication_factor, write_concern, .. } = self;
-        let sized = Config { coordinators, agents, dbservers, secondaries, schedulers, shards, ..*own };
-        Config { active_dbservers, active_coordinators, replication_factor, write_concern, ..sized }
+        let Config {
+            coordinators,
+            agents,
+            dbservers,
+            secondaries,
+            schedulers,
+            shards,
+            ..
+        } = self;
+        let Config {
+            active_dbservers,
+            active_coordinators,
+            replication_factor,
+            write_concern,
+            ..
+        } = self;
+        let sized = Config {
+            coordinators,
+            agents,
+            dbservers,
+            secondaries,
+            schedulers,
+            shards,
+            ..*own
+        };
+        Config {
+            active_dbservers,
+            active_coordinators,
+            replication_factor,
+            write_concern,
+            ..sized
+        }
     }
 
     pub(super) fn problems(&self) -> Vec<KeyProblem> {
@@ -234,19 +277,41 @@ impl Config {
             let message = format!("`{key}` ({found}) exceeds `{other}` ({max})");
             (found > max).then(|| KeyProblem::new(key, message).conflicting_with(other))
         };
-        let reject = |is_wrong: bool, key, message: &str| is_wrong.then(|| KeyProblem::new(key, message));
+        let reject =
+            |is_wrong: bool, key, message: &str| is_wrong.then(|| KeyProblem::new(key, message));
         let has_spares = self.active_dbservers < self.dbservers;
-        let servers = (if has_spares { "active_dbservers" } else { "dbservers" }, self.active_dbservers);
+        let servers = (
+            if has_spares {
+                "active_dbservers"
+            } else {
+                "dbservers"
+            },
+            self.active_dbservers,
+        );
         let factor = ("replication_factor", self.replication_factor);
         let ok_threshold = ("ok_threshold", self.ok_threshold);
         let election = ("election_timeout_min", self.election_timeout_min);
         let is_async = self.secondaries > 0;
         let problems = [
             check_node_count(self.nodes(), NodeSet::CAPACITY - 1),
-            reject(self.agents.is_multiple_of(2), "agents", "the number of agents must be odd, such as 3"),
-            reject(self.schedulers > 1, "schedulers", "a cluster has at most one scheduler"),
-            at_most(("active_dbservers", self.active_dbservers), ("dbservers", self.dbservers)),
-            at_most(("active_coordinators", self.active_coordinators), ("coordinators", self.coordinators)),
+            reject(
+                self.agents.is_multiple_of(2),
+                "agents",
+                "the number of agents must be odd, such as 3",
+            ),
+            reject(
+                self.schedulers > 1,
+                "schedulers",
+                "a cluster has at most one scheduler",
+            ),
+            at_most(
+                ("active_dbservers", self.active_dbservers),
+                ("dbservers", self.dbservers),
+            ),
+            at_most(
+                ("active_coordinators", self.active_coordinators),
+                ("coordinators", self.coordinators),
+            ),
             at_most(factor, servers),
             at_most(("write_concern", self.write_concern), factor),
             reject(
@@ -257,7 +322,8 @@ impl Config {
             reject(
                 is_async && has_spares,
                 "active_dbservers",
-                "shards cannot move to spare DB servers in a cluster with secondaries: remove this key",
+                "shards cannot move to spare DB servers in a cluster with secondaries: remove \
+                 this key",
             ),
             reject(
                 is_async && self.schedulers == 0,
@@ -270,10 +336,17 @@ impl Config {
                 "secondaries replace synchronous followers: set `replication_factor = 1`",
             ),
             KeyProblem::check_min_duration(("grace", self.grace), ok_threshold),
-            KeyProblem::check_min_duration(("election_timeout_max", self.election_timeout_max), election),
+            KeyProblem::check_min_duration(
+                ("election_timeout_max", self.election_timeout_max),
+                election,
+            ),
             check_heartbeat_interval(self.heartbeat_interval, ok_threshold, "the agents"),
-            check_heartbeat_interval(self.heartbeat_interval, ("task_timeout", self.task_timeout), "tasks")
-                .filter(|_| self.schedulers > 0),
+            check_heartbeat_interval(
+                self.heartbeat_interval,
+                ("task_timeout", self.task_timeout),
+                "tasks",
+            )
+            .filter(|_| self.schedulers > 0),
             check_heartbeat_interval(
                 self.heartbeat_interval,
                 ("isolation_limit", self.isolation_limit),
@@ -287,11 +360,18 @@ impl Config {
     /// Returns a problem if the scheduler cannot give each primary a secondary on another host.
     pub(super) fn check_hosts(&self, hosts: &Hosts) -> Option<KeyProblem> {
         let secondaries: Vec<ServerId> = self.servers_of(Role::Secondary).iter().collect();
-        let primaries = self.servers_of(Role::DbServer).filter(|_| self.secondaries > 0);
-        let paired = hosts.pair_secondaries(primaries, &secondaries).iter().map(|pair| pair.0).collect();
+        let primaries = self
+            .servers_of(Role::DbServer)
+            .filter(|_| self.secondaries > 0);
+        let paired = hosts
+            .pair_secondaries(primaries, &secondaries)
+            .iter()
+            .map(|pair| pair.0)
+            .collect();
         let node = primaries.difference(paired).iter().next()?.node();
         let message = format!(
-            "no secondary on another host is left for the primary {node}: move a secondary to another rack of `[topology]`"
+            "no secondary on another host is left for the primary {node}: move a secondary to \
+             another rack of `[topology]`"
         );
         Some(KeyProblem::new("secondaries", message))
     }
@@ -302,10 +382,19 @@ pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_defau
 pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("shards", &[Count(1), Count(2), Count(6)]),
     Variation::new("replication_factor", &[Count(1), Count(3), Count(3)]),
-    Variation::new("write_concern", &[Count(2), With(&Count(2), &[("replication_factor", Count(3))])]),
+    Variation::new(
+        "write_concern",
+        &[
+            Count(2),
+            With(&Count(2), &[("replication_factor", Count(3))]),
+        ],
+    ),
     Variation::new("fence_reads", &[Flag(true)]),
     Variation::new("prompt_handover", &[Flag(true)]),
-    Variation::new("compaction_step", &[Count(5), With(&Count(5), &[("compaction_keep", Count(0))])]),
+    Variation::new(
+        "compaction_step",
+        &[Count(5), With(&Count(5), &[("compaction_keep", Count(0))])],
+    ),
     Variation::new("follower_timeout", &[ms(300), ms(60_000)]),
 ];
 
@@ -331,50 +420,69 @@ pub(super) const SHARD_SYNCED: Moment = Moment {
 
 /// The agents use Raft, so the list also contains moments of Raft, such as [`VOTED`].
 const MOMENTS: &[Moment] = concat_slices![
-    &[TAKING_OVER, LEADER_REPLACED, FOLLOWER_DROPPED, SHARD_SYNCED, ELECTED, FIRST_COMMIT, COMMITTED],
-    &[DEPOSED, CAMPAIGNING, VOTED, STORED, TRUNCATED, COMPACTED, SNAPSHOT_INSTALLED],
+    &[
+        TAKING_OVER,
+        LEADER_REPLACED,
+        FOLLOWER_DROPPED,
+        SHARD_SYNCED,
+        ELECTED,
+        FIRST_COMMIT,
+        COMMITTED
+    ],
+    &[
+        DEPOSED,
+        CAMPAIGNING,
+        VOTED,
+        STORED,
+        TRUNCATED,
+        COMPACTED,
+        SNAPSHOT_INSTALLED
+    ],
 ];
 
 planted_bugs! {
     ArangoDbBugs {
-        /// A restarted shard leader accepts writes before the Agency has recorded its takeover. The listed
-        /// followers lack these writes.
+        /// A restarted shard leader accepts writes before the Agency has recorded its takeover. The
+        /// listed followers lack these writes.
         WritesBeforeTakeover = "arangodb/writes-before-takeover",
         /// A shard leader that has resigned for a move accepts writes again.
         ReclaimsResignedShard = "arangodb/reclaims-resigned-shard",
-        /// A resigning leader reports an outdated list of followers, which lacks the target of the move.
+        /// A resigning leader reports an outdated list of followers, which lacks the target of the
+        /// move.
         ReportsOutdatedFollowers = "arangodb/reports-outdated-followers",
-        /// At the end of a move, the Agency removes a healthy follower, and keeps the server that it should
-        /// clean out.
+        /// At the end of a move, the Agency removes a healthy follower, and keeps the server that
+        /// it should clean out.
         RemovesWrongFollower = "arangodb/removes-wrong-follower",
-        /// A coordinator completes the creation of the collection without a precondition, and overwrites a
-        /// newer Plan.
+        /// A coordinator completes the creation of the collection without a precondition, and
+        /// overwrites a newer Plan.
         CreationUndoesFailover = "arangodb/creation-undoes-failover",
         /// A shard leader applies a retried write again.
         RetryWritesTwice = "arangodb/retry-writes-twice",
-        /// If the changes exceed one chunk, a secondary continues after the last change of the primary
-        /// instead of the last change of the chunk.
+        /// If the changes exceed one chunk, a secondary continues after the last change of the
+        /// primary instead of the last change of the chunk.
         SecondarySkipsChanges = "arangodb/secondary-skips-changes",
-        /// A shard leader that restarts with an empty disk stays the leader, and its followers copy the empty
-        /// shard.
+        /// A shard leader that restarts with an empty disk stays the leader, and its followers copy
+        /// the empty shard.
         EmptyLeaderWipesFollowers = "arangodb/empty-leader-wipes-followers",
         /// A primary without contact to the Agency accepts writes without a time limit.
         IsolatedPrimaryWrites = "arangodb/isolated-primary-writes",
-        /// A follower that waits for a copy from a failed leader does not notice that it is the new leader.
+        /// A follower that waits for a copy from a failed leader does not notice that it is the new
+        /// leader.
         SyncDelaysTakeover = "arangodb/sync-delays-takeover",
-        /// After a change of the leader, a follower expects its previous following term, and refuses the first
-        /// write.
+        /// After a change of the leader, a follower expects its previous following term, and
+        /// refuses the first write.
         KeepsOldFollowingTerm = "arangodb/keeps-old-following-term",
         /// A restarted follower does not resynchronise while the Agency lists it as in sync.
         SkipsSyncAfterRestart = "arangodb/skips-sync-after-restart",
         /// During an upgrade, a follower refuses the writes of a leader with a newer version.
         RefusesNewerVersion = "arangodb/refuses-newer-version",
-        /// An agent deletes its log before it writes a snapshot. A crash between the two steps loses committed
-        /// transactions.
+        /// An agent deletes its log before it writes a snapshot. A crash between the two steps
+        /// loses committed transactions.
         SnapshotInTwoSteps = "arangodb/snapshot-in-two-steps",
         /// A new Agency leader assumes that it has just received a heartbeat from every server.
         AssumesServersGood = "arangodb/assumes-servers-good",
-        /// A shard leader acknowledges a write before the Agency has removed the follower that lacks it.
+        /// A shard leader acknowledges a write before the Agency has removed the follower that
+        /// lacks it.
         DropsFollowerAfterAnswer = "arangodb/drops-follower-after-answer",
         /// A shard leader still serves reads after it has learned of its successor.
         DeposedLeaderServesReads = "arangodb/deposed-leader-serves-reads",

@@ -25,7 +25,8 @@ pub(super) struct DbServer {
     release: u32,
     replicas: Vec<Replica>,
     applier: Option<Applier>,
-    /// The latest following term or poll. The numbers continue from the reboot id, so they never repeat.
+    /// The latest following term or poll. The numbers continue from the reboot id, so they never
+    /// repeat.
     last_number: u64,
     agency_contact: SimTime,
 }
@@ -43,16 +44,38 @@ struct Replica {
 impl DbServer {
     pub(super) fn start(cache: AgencyCache, storage: Storage, release: u32, ctx: &mut Ctx) -> Self {
         ctx.set_timer(Timer::Resend, cache.config.resend_interval());
-        let (replicas, last_number) =
-            (vec![Replica::default(); cache.config.shards as usize], cache.reboot_id);
-        DbServer { cache, storage, release, replicas, applier: None, last_number, agency_contact: ctx.now() }
+        let (replicas, last_number) = (
+            vec![Replica::default(); cache.config.shards as usize],
+            cache.reboot_id,
+        );
+        DbServer {
+            cache,
+            storage,
+            release,
+            replicas,
+            applier: None,
+            last_number,
+            agency_contact: ctx.now(),
+        }
     }
 
     /// A clean shutdown closes the connections, so leaders drop this follower without a timeout.
     pub(super) fn shut_down(&mut self, ctx: &mut Ctx) {
         for shard in 0..self.replicas.len() {
-            if let Some(Following { leader, following_term, .. }) = self.stop_following(shard, ctx) {
-                ctx.send(leader.node(), Message::NotFollowing { shard, following_term, term: 0 });
+            if let Some(Following {
+                leader,
+                following_term,
+                ..
+            }) = self.stop_following(shard, ctx)
+            {
+                ctx.send(
+                    leader.node(),
+                    Message::NotFollowing {
+                        shard,
+                        following_term,
+                        term: 0,
+                    },
+                );
             }
         }
     }
@@ -67,7 +90,13 @@ impl DbServer {
                     ctx.send(from.node(), Message::ShardResponse { origin, id, result });
                 }
             }
-            Message::Replicate { shard, following_term, release, after, entries } => {
+            Message::Replicate {
+                shard,
+                following_term,
+                release,
+                after,
+                entries,
+            } => {
                 let is_unknown =
                     release > self.release && self.cache.config.has_bug(Bug::RefusesNewerVersion);
                 match &mut self.replicas[shard].following {
@@ -77,24 +106,52 @@ impl DbServer {
                     _ => self.refuse_entries(from, shard, following_term, ctx),
                 }
             }
-            Message::Replicated { shard, following_term, tick } => {
-                let Some(leadership) = &mut self.replicas[shard].leadership else { return };
+            Message::Replicated {
+                shard,
+                following_term,
+                tick,
+            } => {
+                let Some(leadership) = &mut self.replicas[shard].leadership else {
+                    return;
+                };
                 leadership.on_replicated(from, following_term, tick, ctx);
             }
-            Message::NotFollowing { shard, following_term, term } => {
-                match &mut self.replicas[shard].leadership {
-                    Some(leadership) if term > leadership.term() => self.step_down(shard),
-                    Some(leadership) => leadership.on_not_following(from, following_term, ctx),
-                    None => {}
-                }
+            Message::NotFollowing {
+                shard,
+                following_term,
+                term,
+            } => match &mut self.replicas[shard].leadership {
+                Some(leadership) if term > leadership.term() => self.step_down(shard),
+                Some(leadership) => leadership.on_not_following(from, following_term, ctx),
+                None => {}
+            },
+            Message::SyncShard {
+                shard,
+                epoch,
+                following_term,
+                hashes,
+            } => {
+                let Some(leadership) = &mut self.replicas[shard].leadership else {
+                    return;
+                };
+                leadership.on_sync_request(
+                    from,
+                    (epoch, following_term),
+                    &hashes,
+                    &self.storage,
+                    ctx,
+                );
             }
-            Message::SyncShard { shard, epoch, following_term, hashes } => {
-                let Some(leadership) = &mut self.replicas[shard].leadership else { return };
-                leadership.on_sync_request(from, (epoch, following_term), &hashes, &self.storage, ctx);
-            }
-            Message::ShardCopy { shard, following_term, tick, buckets, data } => {
+            Message::ShardCopy {
+                shard,
+                following_term,
+                tick,
+                buckets,
+                data,
+            } => {
                 let following = self.replicas[shard].following.as_mut();
-                let Some(following) = following.filter(|own| own.following_term == following_term) else {
+                let Some(following) = following.filter(|own| own.following_term == following_term)
+                else {
                     return;
                 };
                 following.on_copy(tick, buckets, &data, &mut self.storage, ctx);
@@ -104,7 +161,9 @@ impl DbServer {
                 ctx.send(from.node(), response);
             }
             Message::LogTail { .. } | Message::ServerCopy { .. } => {
-                let Some(applier) = &mut self.applier else { return };
+                let Some(applier) = &mut self.applier else {
+                    return;
+                };
                 if applier.on_response(message, &mut self.storage, ctx) {
                     self.poll_primary(ctx);
                 }
@@ -123,7 +182,11 @@ impl DbServer {
         };
         match message {
             Message::AgencyUpdate { state: Some(state) } => {
-                state.plans.iter().enumerate().for_each(|(shard, plan)| learn(shard, plan.term));
+                state
+                    .plans
+                    .iter()
+                    .enumerate()
+                    .for_each(|(shard, plan)| learn(shard, plan.term));
             }
             Message::NotFollowing { shard, term, .. } => learn(*shard, *term),
             _ => {}
@@ -131,7 +194,9 @@ impl DbServer {
     }
 
     fn is_primary(&self) -> bool {
-        self.cache.state().is_some_and(|state| state.mode(self.cache.id) == Mode::Active)
+        self.cache
+            .state()
+            .is_some_and(|state| state.mode(self.cache.id) == Mode::Active)
     }
 
     fn on_request(
@@ -142,8 +207,11 @@ impl DbServer {
         ctx: &mut Ctx,
     ) -> Option<ShardResult> {
         let (config, replica) = (&self.cache.config, &mut self.replicas[shard]);
-        let read =
-            if let Action::Document(Operation::Read { key }) = request.action { Some(key) } else { None };
+        let read = if let Action::Document(Operation::Read { key }) = request.action {
+            Some(key)
+        } else {
+            None
+        };
         let is_isolated =
             config.secondaries > 0 && ctx.now().since(self.agency_contact) > config.isolation_limit;
         if is_isolated && request.action.is_write() && !config.has_bug(Bug::IsolatedPrimaryWrites) {
@@ -154,7 +222,10 @@ impl DbServer {
             (None, Some((key, data)))
                 if replica.deposed_term > 0 && config.has_bug(Bug::DeposedLeaderServesReads) =>
             {
-                ctx.observe(Event::ServedRead { shard, term: replica.deposed_term });
+                ctx.observe(Event::ServedRead {
+                    shard,
+                    term: replica.deposed_term,
+                });
                 Some(ShardResult::Done(Answer::Value(data.read(key))))
             }
             (None, _) => Some(ShardResult::NotLeader),
@@ -163,27 +234,49 @@ impl DbServer {
 
     fn refuse_entries(&self, from: ServerId, shard: ShardId, following_term: u64, ctx: &mut Ctx) {
         let state = self.cache.state();
-        let is_listed = state.filter(|state| !state.has_failed(self.cache.id)).is_some_and(|state| {
-            let is_planned =
-                state.plans[shard].servers.without(state.plans[shard].leader).contains(self.cache.id);
-            is_planned
-                && state
-                    .find_established(shard)
-                    .is_some_and(|current| current.in_sync.contains(self.cache.id))
+        let is_listed = state
+            .filter(|state| !state.has_failed(self.cache.id))
+            .is_some_and(|state| {
+                let is_planned = state.plans[shard]
+                    .servers
+                    .without(state.plans[shard].leader)
+                    .contains(self.cache.id);
+                is_planned
+                    && state
+                        .find_established(shard)
+                        .is_some_and(|current| current.in_sync.contains(self.cache.id))
+            });
+        ctx.observe(Event::Refused {
+            shard,
+            following_term,
+            is_listed,
         });
-        ctx.observe(Event::Refused { shard, following_term, is_listed });
         let term = state.map_or(0, |state| state.plans[shard].term);
-        ctx.send(from.node(), Message::NotFollowing { shard, following_term, term });
+        ctx.send(
+            from.node(),
+            Message::NotFollowing {
+                shard,
+                following_term,
+                term,
+            },
+        );
     }
 
     fn on_agency_update(&mut self, state: Option<Arc<AgencyState>>, ctx: &mut Ctx) {
         if self.cache.config.secondaries > 0 {
             self.agency_contact = ctx.now();
-            ctx.observe(Event::ReachedAgency { clock: self.agency_contact });
+            ctx.observe(Event::ReachedAgency {
+                clock: self.agency_contact,
+            });
         }
-        let Some(state) = state.filter(|state| self.cache.update(state.clone(), ctx)) else { return };
-        let primary =
-            if let Mode::SecondaryOf(primary) = state.mode(self.cache.id) { Some(primary) } else { None };
+        let Some(state) = state.filter(|state| self.cache.update(state.clone(), ctx)) else {
+            return;
+        };
+        let primary = if let Mode::SecondaryOf(primary) = state.mode(self.cache.id) {
+            Some(primary)
+        } else {
+            None
+        };
         if primary != self.applier.map(|applier| applier.primary) {
             self.applier = primary.map(Applier::new);
             self.poll_primary(ctx);
@@ -210,11 +303,17 @@ impl DbServer {
         } else if !plan.servers.contains(id) {
             self.stop_following(shard, ctx);
             let is_needed = state.currents[shard].candidates.contains(id) || self.applier.is_some();
-            if !is_needed && self.storage.get(shard).is_some_and(|data| data.plan_version < plan.version) {
+            if !is_needed
+                && self
+                    .storage
+                    .get(shard)
+                    .is_some_and(|data| data.plan_version < plan.version)
+            {
                 self.storage.replace(&[(shard, None)], ctx);
             }
         } else if let Some(current) = state.find_established(shard) {
-            let trusts_list = following.is_none() && self.cache.config.has_bug(Bug::SkipsSyncAfterRestart);
+            let trusts_list =
+                following.is_none() && self.cache.config.has_bug(Bug::SkipsSyncAfterRestart);
             let is_synced = following.is_some_and(|following| following.epoch == current.epoch);
             if !(is_synced || trusts_list && current.in_sync.contains(id)) {
                 self.synchronise(state, shard, ctx);
@@ -234,29 +333,43 @@ impl DbServer {
             }
             self.storage.replace(&[(shard, Some(Arc::default()))], ctx);
         }
-        self.replicas[shard].leadership =
-            Some(Box::new(Leadership::new(&self.cache, state, shard, self.release, ctx)));
+        self.replicas[shard].leadership = Some(Box::new(Leadership::new(
+            &self.cache,
+            state,
+            shard,
+            self.release,
+            ctx,
+        )));
     }
 
     /// Pending requests get no response. The coordinators retry them.
     fn step_down(&mut self, shard: ShardId) {
-        let Some(leadership) = self.replicas[shard].leadership.take() else { return };
+        let Some(leadership) = self.replicas[shard].leadership.take() else {
+            return;
+        };
         self.replicas[shard].deposed_term = leadership.term();
     }
 
     fn stop_following(&mut self, shard: ShardId, ctx: &mut Ctx) -> Option<Following> {
         let following = self.replicas[shard].following.take()?;
-        ctx.observe(Event::Follows { shard, following_term: None });
+        ctx.observe(Event::Follows {
+            shard,
+            following_term: None,
+        });
         Some(following)
     }
 
-    /// A leader would drop a FAILED follower at once, so the follower first waits for the supervision.
+    /// A leader would drop a FAILED follower at once, so the follower first waits for the
+    /// supervision.
     fn synchronise(&mut self, state: &AgencyState, shard: ShardId, ctx: &mut Ctx) {
         if state.has_failed(self.cache.id) {
             return;
         }
         self.last_number += 1;
-        let (current, following) = ((shard, &state.currents[shard]), &mut self.replicas[shard].following);
+        let (current, following) = (
+            (shard, &state.currents[shard]),
+            &mut self.replicas[shard].following,
+        );
         *following = Some(Following::start(
             &self.cache.config,
             current,
@@ -269,13 +382,21 @@ impl DbServer {
 
     pub(super) fn on_resend_timer(&mut self, ctx: &mut Ctx) {
         ctx.set_timer(Timer::Resend, self.cache.config.resend_interval());
-        let Some(state) = self.cache.state().cloned() else { return };
+        let Some(state) = self.cache.state().cloned() else {
+            return;
+        };
         for shard in 0..self.replicas.len() {
-            let Replica { leadership, following, .. } = &mut self.replicas[shard];
+            let Replica {
+                leadership,
+                following,
+                ..
+            } = &mut self.replicas[shard];
             if let Some(leadership) = leadership {
                 leadership.on_resend_timer(ctx);
-            } else if let Some((following, current)) = following.as_mut().zip(state.find_established(shard))
-                && following.has_timed_out(&self.cache.config, current.in_sync.contains(self.cache.id))
+            } else if let Some((following, current)) =
+                following.as_mut().zip(state.find_established(shard))
+                && following
+                    .has_timed_out(&self.cache.config, current.in_sync.contains(self.cache.id))
             {
                 self.synchronise(&state, shard, ctx);
             }
@@ -283,7 +404,9 @@ impl DbServer {
     }
 
     pub(super) fn poll_primary(&mut self, ctx: &mut Ctx) {
-        let Some(applier) = &mut self.applier else { return };
+        let Some(applier) = &mut self.applier else {
+            return;
+        };
         self.last_number += 1;
         applier.poll(self.last_number, ctx);
         ctx.set_timer(Timer::Poll, self.cache.config.poll_interval);
@@ -291,35 +414,59 @@ impl DbServer {
 
     /// Returns the bit set for a `Heartbeat`.
     pub(super) fn list_lost_shards(&self) -> u64 {
-        let Some(state) = self.cache.state() else { return 0 };
-        let is_lost = |shard: &ShardId| {
-            state.currents[*shard].candidates.contains(self.cache.id) && self.storage.get(*shard).is_none()
+        let Some(state) = self.cache.state() else {
+            return 0;
         };
-        (0..self.replicas.len()).filter(is_lost).fold(0, |set, shard| set | 1 << shard)
+        let is_lost = |shard: &ShardId| {
+            state.currents[*shard].candidates.contains(self.cache.id)
+                && self.storage.get(*shard).is_none()
+        };
+        (0..self.replicas.len())
+            .filter(is_lost)
+            .fold(0, |set, shard| set | 1 << shard)
     }
 
     fn list_leaderships(&self) -> impl Iterator<Item = &Leadership> {
-        self.replicas.iter().filter_map(|replica| replica.leadership.as_deref())
+        self.replicas
+            .iter()
+            .filter_map(|replica| replica.leadership.as_deref())
     }
 
     pub(super) fn find_highest_term(&self) -> Option<u64> {
-        self.list_leaderships().filter(|leadership| leadership.has_taken_over()).map(Leadership::term).max()
+        self.list_leaderships()
+            .filter(|leadership| leadership.has_taken_over())
+            .map(Leadership::term)
+            .max()
     }
 
     pub(super) fn list_values(&self, keys: u32) -> Vec<Value> {
         let read = |key| self.storage.get(self.cache.config.shard_of(key))?.read(key);
-        (0..keys).map(|key| read(key).map_or(Value::Nil, Value::Int)).collect()
+        (0..keys)
+            .map(|key| read(key).map_or(Value::Nil, Value::Int))
+            .collect()
     }
 
-    /// Returns true if the server should have a copy of the shard of `key`, even if the copy is missing.
+    /// Returns true if the server should have a copy of the shard of `key`, even if the copy is
+    /// missing.
     pub(super) fn stores_key(&self, key: u32) -> bool {
-        let owner = self.applier.map_or(self.cache.id, |applier| applier.primary);
+        let owner = self
+            .applier
+            .map_or(self.cache.id, |applier| applier.primary);
         let shard = self.cache.config.shard_of(key);
-        self.cache.state().is_some_and(|state| state.plans[shard].servers.contains(owner))
+        self.cache
+            .state()
+            .is_some_and(|state| state.plans[shard].servers.contains(owner))
     }
 
     pub(super) fn describe_wait(&self) -> String {
-        let leaderships: Vec<String> = self.list_leaderships().map(Leadership::describe_wait).collect();
-        if leaderships.is_empty() { "leads no shard".to_owned() } else { leaderships.join(", ") }
+        let leaderships: Vec<String> = self
+            .list_leaderships()
+            .map(Leadership::describe_wait)
+            .collect();
+        if leaderships.is_empty() {
+            "leads no shard".to_owned()
+        } else {
+            leaderships.join(", ")
+        }
     }
 }

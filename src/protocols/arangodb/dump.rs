@@ -1,9 +1,9 @@
 //! Dump and restore, one shard after another, as `arangodump` and `arangorestore` do.
 //!
-//! A dump blocks no writes, so its shards are from different points in time. The tool therefore reads each
-//! shard but the last one again. If none has changed, the dump is the state at the read of the last shard.
-//! Otherwise the tool reports the dump as inconsistent. The dump exists only in the memory of the
-//! operator's node.
+//! A dump blocks no writes, so its shards are from different points in time. The tool therefore
+//! reads each shard but the last one again. If none has changed, the dump is the state at the read
+//! of the last shard. Otherwise the tool reports the dump as inconsistent. The dump exists only in
+//! the memory of the operator's node.
 
 use std::sync::Arc;
 
@@ -66,14 +66,27 @@ impl DumpTool {
     /// Returns the open request.
     pub(super) fn create_request(&self) -> Option<(ShardId, ShardRequest)> {
         let (phase, shard) = self.progress?;
-        let action =
-            if phase == Phase::Restoring { Action::Restore(self.dump[shard].clone()) } else { Action::Dump };
-        Some((shard, ShardRequest { origin: self.origin, id: RequestId(self.last_request), action }))
+        let action = if phase == Phase::Restoring {
+            Action::Restore(self.dump[shard].clone())
+        } else {
+            Action::Dump
+        };
+        Some((
+            shard,
+            ShardRequest {
+                origin: self.origin,
+                id: RequestId(self.last_request),
+                action,
+            },
+        ))
     }
 
     /// Handles the result of the open request. Returns true if the command is complete.
     pub(super) fn on_result(&mut self, result: ShardResult, ctx: &mut Ctx) -> bool {
-        let (phase, shard) = self.progress.take().expect("a result belongs to the open request");
+        let (phase, shard) = self
+            .progress
+            .take()
+            .expect("a result belongs to the open request");
         match (phase, result) {
             (Phase::Dumping, ShardResult::Dumped(documents)) => self.copied.push(documents),
             (Phase::Verifying, ShardResult::Dumped(documents)) if documents != self.dump[shard] => {
@@ -90,7 +103,9 @@ impl DumpTool {
             other => other,
         };
         match phase {
-            Phase::Verifying if next == self.shards - 1 => ctx.observe(Event::Counted("dumps_consistent", 1)),
+            Phase::Verifying if next == self.shards - 1 => {
+                ctx.observe(Event::Counted("dumps_consistent", 1))
+            }
             Phase::Restoring if next == self.shards => ctx.observe(Event::Counted("restores", 1)),
             _ => self.enter(phase, next),
         }

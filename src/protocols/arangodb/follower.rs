@@ -1,4 +1,5 @@
-//! A follower of a shard: incremental synchronisation (`Cluster/SynchronizeShard.cpp`), then replicated writes.
+//! A follower of a shard: incremental synchronisation (`Cluster/SynchronizeShard.cpp`), then
+//! replicated writes.
 
 use std::sync::Arc;
 
@@ -40,14 +41,32 @@ impl Following {
         ctx: &mut Ctx,
     ) -> Self {
         let Current { leader, epoch, .. } = *current;
-        let hashes = Box::new(storage.get(shard).map_or([0; BUCKETS], ShardData::hash_buckets));
-        ctx.observe(Event::Follows { shard, following_term: Some(following_term) });
-        ctx.send(leader.node(), Message::SyncShard { shard, epoch, following_term, hashes });
+        let hashes = Box::new(
+            storage
+                .get(shard)
+                .map_or([0; BUCKETS], ShardData::hash_buckets),
+        );
+        ctx.observe(Event::Follows {
+            shard,
+            following_term: Some(following_term),
+        });
+        ctx.send(
+            leader.node(),
+            Message::SyncShard {
+                shard,
+                epoch,
+                following_term,
+                hashes,
+            },
+        );
         let has_new_leader = |previous: &Following| previous.has_copy() && previous.epoch != epoch;
-        let kept = previous.filter(has_new_leader).filter(|_| config.has_bug(Bug::KeepsOldFollowingTerm));
+        let kept = previous
+            .filter(has_new_leader)
+            .filter(|_| config.has_bug(Bug::KeepsOldFollowingTerm));
         let expected_term = kept.map_or(following_term, |previous| previous.following_term);
-        let attempts =
-            previous.filter(|previous| previous.epoch == epoch).map_or(0, |previous| previous.attempts + 1);
+        let attempts = previous
+            .filter(|previous| previous.epoch == epoch)
+            .map_or(0, |previous| previous.attempts + 1);
         Following {
             shard,
             leader,
@@ -72,17 +91,31 @@ impl Following {
         storage: &mut Storage,
         ctx: &mut Ctx,
     ) {
-        let Following { shard, leader, following_term, .. } = *self;
+        let Following {
+            shard,
+            leader,
+            following_term,
+            ..
+        } = *self;
         if self.has_copy() {
             return;
         }
-        let data =
-            storage.get(shard).unwrap_or(&ShardData::default()).merge_differences(buckets, differences);
+        let data = storage
+            .get(shard)
+            .unwrap_or(&ShardData::default())
+            .merge_differences(buckets, differences);
         storage.replace(&[(shard, Some(Arc::new(data)))], ctx);
         (self.tick, self.waited) = (Some(tick), SimDuration::ZERO);
         ctx.observe(Event::Synchronised { shard });
         ctx.report_moment(&SHARD_SYNCED, Some(leader.node()));
-        ctx.send(leader.node(), Message::Replicated { shard, following_term, tick });
+        ctx.send(
+            leader.node(),
+            Message::Replicated {
+                shard,
+                following_term,
+                tick,
+            },
+        );
     }
 
     pub(super) fn accepts(&self, from: ServerId, following_term: u64) -> bool {
@@ -96,12 +129,34 @@ impl Following {
         storage: &mut Storage,
         ctx: &mut Ctx,
     ) {
-        let Following { shard, leader, following_term, tick: Some(own), .. } = *self else { return };
-        let known = own.checked_sub(after).expect("the leader continues after an acknowledged tick");
-        entries.iter().skip(known as usize).flatten().for_each(|change| storage.apply(shard, change, ctx));
+        let Following {
+            shard,
+            leader,
+            following_term,
+            tick: Some(own),
+            ..
+        } = *self
+        else {
+            return;
+        };
+        let known = own
+            .checked_sub(after)
+            .expect("the leader continues after an acknowledged tick");
+        entries
+            .iter()
+            .skip(known as usize)
+            .flatten()
+            .for_each(|change| storage.apply(shard, change, ctx));
         let tick = own.max(after + entries.len() as u64);
         self.tick = Some(tick);
-        ctx.send(leader.node(), Message::Replicated { shard, following_term, tick });
+        ctx.send(
+            leader.node(),
+            Message::Replicated {
+                shard,
+                following_term,
+                tick,
+            },
+        );
     }
 
     /// Counts one `resend_interval`. Returns true if the follower must synchronise again.

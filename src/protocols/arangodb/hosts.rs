@@ -12,7 +12,8 @@ use crate::placement::Server;
 #[derive(Clone, Debug)]
 pub(super) struct Hosts(Arc<[Server]>);
 
-/// The number of other servers on the same host, and in the same region, zone and rack. Less is better.
+/// The number of other servers on the same host, and in the same region, zone and rack. Less is
+/// better.
 pub(super) type Overlap = [u32; 4];
 
 impl Hosts {
@@ -21,7 +22,11 @@ impl Hosts {
             let server = Server::from_topology(node, topology);
             let place = topology.map(|topology| topology.find_place_of_node(node));
             let has_rack = place.is_some_and(|place| place.place_level() == PlaceLevel::Rack);
-            if has_rack { server.on_host(nodes + server.rack) } else { server }
+            if has_rack {
+                server.on_host(nodes + server.rack)
+            } else {
+                server
+            }
         };
         Hosts((0..nodes).map(NodeId).map(locate).collect())
     }
@@ -31,12 +36,16 @@ impl Hosts {
     }
 
     pub(super) fn measure_overlap(&self, server: ServerId, others: ServerSet) -> Overlap {
-        let others: Vec<&Server> = others.without(server).iter().map(|id| &self.0[id.index()]).collect();
+        let others: Vec<&Server> = others
+            .without(server)
+            .iter()
+            .map(|id| &self.0[id.index()])
+            .collect();
         self.locate(server).count_sharing(&others)
     }
 
-    /// Returns as many pairs of a primary and a secondary on another host as possible. Each primary prefers
-    /// a distant secondary, and then an earlier one.
+    /// Returns as many pairs of a primary and a secondary on another host as possible. Each primary
+    /// prefers a distant secondary, and then an earlier one.
     pub(super) fn pair_secondaries(
         &self,
         primaries: ServerSet,
@@ -49,7 +58,8 @@ impl Hosts {
         pairs
     }
 
-    /// Searches an augmenting path: if no free secondary fits, another primary changes its secondary.
+    /// Searches an augmenting path: if no free secondary fits, another primary changes its
+    /// secondary.
     fn add_pair(
         &self,
         primary: ServerId,
@@ -57,11 +67,15 @@ impl Hosts {
         visited: &mut ServerSet,
         pairs: &mut Vec<(ServerId, ServerId)>,
     ) -> bool {
-        let find_owner = |pairs: &[(ServerId, ServerId)], id| pairs.iter().find(|pair| pair.1 == id).copied();
+        let find_owner =
+            |pairs: &[(ServerId, ServerId)], id| pairs.iter().find(|pair| pair.1 == id).copied();
         let mut candidates = secondaries.to_vec();
         candidates.retain(|id| self.locate(*id).host != self.locate(primary).host);
         candidates.sort_by_key(|id| {
-            (find_owner(pairs, *id).is_some(), self.measure_overlap(*id, ServerSet::only(primary)))
+            (
+                find_owner(pairs, *id).is_some(),
+                self.measure_overlap(*id, ServerSet::only(primary)),
+            )
         });
         for secondary in candidates {
             if visited.contains(secondary) {
@@ -87,10 +101,25 @@ mod tests {
     fn pairing_revises_an_earlier_choice() {
         // Without a revision, the third primary would be left with the secondary on its own host.
         let hosts = [0, 1, 2, 1, 0, 2];
-        let hosts = Hosts((0..6).map(|id| Server::new(id).on_host(hosts[id as usize])).collect());
-        let pairs = hosts.pair_secondaries((0..3).map(ServerId).collect(), &[3, 4, 5].map(ServerId));
-        assert_eq!(pairs.iter().map(|pair| pair.0).collect::<ServerSet>().len(), 3);
-        assert_eq!(pairs.iter().map(|pair| pair.1).collect::<ServerSet>().len(), 3);
-        assert!(pairs.iter().all(|(one, other)| hosts.locate(*one).host != hosts.locate(*other).host));
+        let hosts = Hosts(
+            (0..6)
+                .map(|id| Server::new(id).on_host(hosts[id as usize]))
+                .collect(),
+        );
+        let pairs =
+            hosts.pair_secondaries((0..3).map(ServerId).collect(), &[3, 4, 5].map(ServerId));
+        assert_eq!(
+            pairs.iter().map(|pair| pair.0).collect::<ServerSet>().len(),
+            3
+        );
+        assert_eq!(
+            pairs.iter().map(|pair| pair.1).collect::<ServerSet>().len(),
+            3
+        );
+        assert!(
+            pairs
+                .iter()
+                .all(|(one, other)| hosts.locate(*one).host != hosts.locate(*other).host)
+        );
     }
 }

@@ -7,7 +7,8 @@ use crate::replication::NodeSet;
 
 /// A node of any role. The server `s5` is the node `n5`.
 ///
-/// Messages contain no `NodeId`, because traces count each `NodeId` from the first node of the sender's role.
+/// Messages contain no `NodeId`, because traces count each `NodeId` from the first node of the
+/// sender's role.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub(crate) struct ServerId(pub(super) u32);
 
@@ -77,7 +78,9 @@ impl ServerSet {
 
 impl FromIterator<ServerId> for ServerSet {
     fn from_iter<T: IntoIterator<Item = ServerId>>(servers: T) -> Self {
-        servers.into_iter().fold(ServerSet::default(), ServerSet::with)
+        servers
+            .into_iter()
+            .fold(ServerSet::default(), ServerSet::with)
     }
 }
 

@@ -12,13 +12,41 @@ use crate::replication::payload_sizes;
 use crate::workload::{Answer, Operation};
 
 pub(crate) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
-    &["Read", "Write", "Done", "Unavailable", "Forward", "ShardResponse", "ToolResponse"],
-    &["Heartbeat", "AgencyUpdate", "Transact", "Operate", "CommandResult"],
-    &["Replicate", "Replicated", "NotFollowing", "SyncShard", "ShardCopy"],
-    &["TailLog", "LogTail", "ServerCopy", "TaskStatus", "LaunchTask", "StopTask"],
+    &[
+        "Read",
+        "Write",
+        "Done",
+        "Unavailable",
+        "Forward",
+        "ShardResponse",
+        "ToolResponse"
+    ],
+    &[
+        "Heartbeat",
+        "AgencyUpdate",
+        "Transact",
+        "Operate",
+        "CommandResult"
+    ],
+    &[
+        "Replicate",
+        "Replicated",
+        "NotFollowing",
+        "SyncShard",
+        "ShardCopy"
+    ],
+    &[
+        "TailLog",
+        "LogTail",
+        "ServerCopy",
+        "TaskStatus",
+        "LaunchTask",
+        "StopTask"
+    ],
 ];
 
-/// A `following_term` identifies one synchronisation of a follower, and the replication that follows it.
+/// A `following_term` identifies one synchronisation of a follower, and the replication that
+/// follows it.
 #[derive(Clone, Hash, Debug)]
 pub(crate) enum Message {
     Forward {
@@ -35,7 +63,8 @@ pub(crate) enum Message {
         id: RequestId,
         result: ShardResult,
     },
-    /// Bit `i` of `lost_shards` is set if Current lists the server for shard `i`, but its disk lacks the shard.
+    /// Bit `i` of `lost_shards` is set if Current lists the server for shard `i`, but its disk
+    /// lacks the shard.
     Heartbeat {
         revision: u64,
         lost_shards: u64,
@@ -56,7 +85,8 @@ pub(crate) enum Message {
         number: u64,
         result: Result<(), &'static str>,
     },
-    /// Contains the entries after the tick `after`. An entry without a change only confirms the leadership.
+    /// Contains the entries after the tick `after`. An entry without a change only confirms the
+    /// leadership.
     Replicate {
         shard: ShardId,
         following_term: u64,
@@ -147,7 +177,10 @@ pub(crate) enum Origin {
 
 impl Origin {
     pub(super) fn of_client(client: ClientId, id: RequestId) -> Self {
-        Origin::Client { client: client.0, lane: id.lane() }
+        Origin::Client {
+            client: client.0,
+            lane: id.lane(),
+        }
     }
 }
 
@@ -167,7 +200,10 @@ pub(crate) enum Action {
 
 impl Action {
     pub(super) fn is_write(&self) -> bool {
-        !matches!(self, Action::Dump | Action::Document(Operation::Read { .. }))
+        !matches!(
+            self,
+            Action::Dump | Action::Document(Operation::Read { .. })
+        )
     }
 }
 
@@ -183,7 +219,11 @@ pub(crate) enum ShardResult {
 
 impl ShardResult {
     fn size(&self) -> u32 {
-        if let ShardResult::Dumped(documents) = self { 32 * documents.len() as u32 } else { 24 }
+        if let ShardResult::Dumped(documents) = self {
+            32 * documents.len() as u32
+        } else {
+            24
+        }
     }
 }
 
@@ -192,7 +232,11 @@ pub(crate) struct Request(pub(super) Operation);
 
 impl Payload for Request {
     fn kind(&self) -> &'static str {
-        if matches!(self.0, Operation::Read { .. }) { "Read" } else { "Write" }
+        if matches!(self.0, Operation::Read { .. }) {
+            "Read"
+        } else {
+            "Write"
+        }
     }
 }
 

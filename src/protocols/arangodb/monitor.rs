@@ -1,7 +1,8 @@
 //! The invariants of an ArangoDB cluster, and its counters.
 //!
-//! The monitor knows the Agency's state from the first agent that applies each transaction. It knows the
-//! revision of each durable document on each server. Of the consensus protocol, it checks only the result.
+//! The monitor knows the Agency's state from the first agent that applies each transaction. It
+//! knows the revision of each durable document on each server. Of the consensus protocol, it checks
+//! only the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,45 +15,120 @@ use super::storage::{LogPosition, Revision};
 use super::store::{AgencyState, Current, Entry, Health, Mode, Plan, Transaction};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
-use crate::monitor::{Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations};
+use crate::monitor::{
+    Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations,
+};
 
 /// `clock` is the time on the clock of the reporting node.
 #[derive(Clone, Debug)]
 #[expect(dead_code, reason = "some fields appear only in traces")]
 pub(crate) enum Event {
     // Agents.
-    Transacted { state: Arc<AgencyState>, transaction: Arc<Transaction> },
-    RestoredSnapshot { state: Arc<AgencyState> },
-    Supervises { term: u64 },
-    FirstHeartbeat { server: ServerId },
-    Judged { server: ServerId, health: Health },
+    Transacted {
+        state: Arc<AgencyState>,
+        transaction: Arc<Transaction>,
+    },
+    RestoredSnapshot {
+        state: Arc<AgencyState>,
+    },
+    Supervises {
+        term: u64,
+    },
+    FirstHeartbeat {
+        server: ServerId,
+    },
+    Judged {
+        server: ServerId,
+        health: Health,
+    },
     // DB servers and their disks.
-    LearnedTerm { shard: ShardId, term: u64 },
+    LearnedTerm {
+        shard: ShardId,
+        term: u64,
+    },
     LostDisk,
-    Loaded { shard: ShardId, revisions: BTreeMap<u32, Revision> },
-    Stored { shard: ShardId, key: u32, value: Option<i64>, revision: Revision },
+    Loaded {
+        shard: ShardId,
+        revisions: BTreeMap<u32, Revision>,
+    },
+    Stored {
+        shard: ShardId,
+        key: u32,
+        value: Option<i64>,
+        revision: Revision,
+    },
     // Shard leaders.
-    TookOver { shard: ShardId, term: u64, epoch: u64 },
-    Accepted { shard: ShardId, version: u64, clock: SimTime },
-    Acknowledged { shard: ShardId, key: u32, revision: Revision },
-    ServedRead { shard: ShardId, term: u64 },
-    Dropped { shard: ShardId, server: ServerId },
+    TookOver {
+        shard: ShardId,
+        term: u64,
+        epoch: u64,
+    },
+    Accepted {
+        shard: ShardId,
+        version: u64,
+        clock: SimTime,
+    },
+    Acknowledged {
+        shard: ShardId,
+        key: u32,
+        revision: Revision,
+    },
+    ServedRead {
+        shard: ShardId,
+        term: u64,
+    },
+    Dropped {
+        shard: ShardId,
+        server: ServerId,
+    },
     // Followers.
-    Follows { shard: ShardId, following_term: Option<u64> },
-    Synchronised { shard: ShardId },
-    Refused { shard: ShardId, following_term: u64, is_listed: bool },
+    Follows {
+        shard: ShardId,
+        following_term: Option<u64>,
+    },
+    Synchronised {
+        shard: ShardId,
+    },
+    Refused {
+        shard: ShardId,
+        following_term: u64,
+        is_listed: bool,
+    },
     // Primaries and secondaries.
-    ReachedAgency { clock: SimTime },
-    Logged { position: LogPosition, digest: u64 },
-    CaughtUp { server: ServerId, position: LogPosition, digest: u64 },
+    ReachedAgency {
+        clock: SimTime,
+    },
+    Logged {
+        position: LogPosition,
+        digest: u64,
+    },
+    CaughtUp {
+        server: ServerId,
+        position: LogPosition,
+        digest: u64,
+    },
     // The scheduler.
-    LacksSecondary { primary: ServerId },
+    LacksSecondary {
+        primary: ServerId,
+    },
     // All roles.
-    Commanded { command: Admin },
-    CommandAccepted { command: Admin },
-    CommandRefused { command: Admin, reason: &'static str },
-    CommandTimedOut { command: Admin },
-    Launched { role: Role, release: u32 },
+    Commanded {
+        command: Admin,
+    },
+    CommandAccepted {
+        command: Admin,
+    },
+    CommandRefused {
+        command: Admin,
+        reason: &'static str,
+    },
+    CommandTimedOut {
+        command: Admin,
+    },
+    Launched {
+        role: Role,
+        release: u32,
+    },
     Counted(&'static str, u64),
 }
 
@@ -162,18 +238,26 @@ impl Monitor<Event> for ClusterMonitor {
         let server = ServerId(node.0);
         self.record(server, event);
         match *event {
-            // An agent can crash between a transaction and its report, and then restart from a snapshot.
+            // An agent can crash between a transaction and its report, and then restart from a
+            // snapshot.
             Event::RestoredSnapshot { ref state } if state.revision > self.state.revision => {
                 self.state = state.clone();
             }
-            Event::Transacted { ref state, ref transaction } => {
+            Event::Transacted {
+                ref state,
+                ref transaction,
+            } => {
                 self.check_agreement(at, node, state.revision, transaction);
                 self.on_transaction(at, state, transaction);
             }
             Event::Acknowledged { shard, key, .. } => self.check_candidates(at, shard, key..=key),
             Event::Loaded { shard, .. } => self.check_candidates(at, shard, 0..=u32::MAX),
             Event::TookOver { shard, .. } => self.on_takeover(at, server, shard),
-            Event::Accepted { shard, version, clock } => {
+            Event::Accepted {
+                shard,
+                version,
+                clock,
+            } => {
                 self.check_writer(at, server, (shard, version), clock);
             }
             _ => self.check_against_own_history(at, server, event),
@@ -191,7 +275,9 @@ impl Monitor<Event> for ClusterMonitor {
     fn summarize(&self, event: &Event) -> ObservationSummary {
         let summary = ObservationSummary::new(event);
         match *event {
-            Event::Stored { key, .. } | Event::Acknowledged { key, .. } => summary.with_key(i64::from(key)),
+            Event::Stored { key, .. } | Event::Acknowledged { key, .. } => {
+                summary.with_key(i64::from(key))
+            }
             _ => summary,
         }
     }
@@ -199,11 +285,17 @@ impl Monitor<Event> for ClusterMonitor {
     /// The first leaders of all shards count as one term.
     fn leader_terms(&self) -> u64 {
         let terms = self.state.plans.iter().map(|plan| plan.term);
-        terms.filter(|term| *term > 0).reduce(|sum, term| sum + term - 1).unwrap_or(0)
+        terms
+            .filter(|term| *term > 0)
+            .reduce(|sum, term| sum + term - 1)
+            .unwrap_or(0)
     }
 
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {
-        COUNTERS.iter().map(|name| (*name, self.read_counter(name))).collect()
+        COUNTERS
+            .iter()
+            .map(|name| (*name, self.read_counter(name)))
+            .collect()
     }
 }
 
@@ -221,10 +313,16 @@ impl ClusterMonitor {
     ];
 
     pub(super) fn new(config: &Config, hosts: Hosts) -> Self {
-        let unchecked: &[CheckSpec] =
-            if config.secondaries > 0 { &[IN_SYNC, KEEPS_FOLLOWERS] } else { &[SECONDARY, ISOLATION] };
-        let checks: Vec<CheckSpec> =
-            Self::CHECKS.iter().copied().filter(|check| !unchecked.contains(check)).collect();
+        let unchecked: &[CheckSpec] = if config.secondaries > 0 {
+            &[IN_SYNC, KEEPS_FOLLOWERS]
+        } else {
+            &[SECONDARY, ISOLATION]
+        };
+        let checks: Vec<CheckSpec> = Self::CHECKS
+            .iter()
+            .copied()
+            .filter(|check| !unchecked.contains(check))
+            .collect();
         ClusterMonitor {
             config: *config,
             hosts,
@@ -247,18 +345,23 @@ impl ClusterMonitor {
     fn read_counter(&self, name: &str) -> u64 {
         let counted = |name: &str| self.counters.get(name).copied().unwrap_or(0);
         match name {
-            "shards_sharing_a_host" => {
-                self.state.plans.iter().filter(|plan| self.shares_host(plan)).count() as u64
-            }
+            "shards_sharing_a_host" => self
+                .state
+                .plans
+                .iter()
+                .filter(|plan| self.shares_host(plan))
+                .count() as u64,
             "servers_awaiting_upgrade" => {
                 // The scheduler has the last id, and does not upgrade itself.
-                let tasks = &self.state.servers[..(self.config.nodes() - self.config.schedulers) as usize];
+                let tasks =
+                    &self.state.servers[..(self.config.nodes() - self.config.schedulers) as usize];
                 let used = tasks.iter().filter(|server| server.mode != Mode::Spare);
-                used.filter(|server| server.release < self.state.target.release).count() as u64
+                used.filter(|server| server.release < self.state.target.release)
+                    .count() as u64
             }
-            "commands_unanswered" => {
-                self.commands.saturating_sub(counted("commands_accepted") + counted("commands_refused"))
-            }
+            "commands_unanswered" => self
+                .commands
+                .saturating_sub(counted("commands_accepted") + counted("commands_refused")),
             _ => counted(name),
         }
     }
@@ -266,16 +369,27 @@ impl ClusterMonitor {
     /// Returns true if two replicas of a shard, including the secondary, are on the same host.
     fn shares_host(&self, plan: &Plan) -> bool {
         let is_secondary = |server| self.state.mode(server) == Mode::SecondaryOf(plan.leader);
-        let replicas = self.config.data_servers().filter(is_secondary).union(plan.servers);
-        replicas.iter().any(|server| self.hosts.measure_overlap(server, replicas)[0] > 0)
+        let replicas = self
+            .config
+            .data_servers()
+            .filter(is_secondary)
+            .union(plan.servers);
+        replicas
+            .iter()
+            .any(|server| self.hosts.measure_overlap(server, replicas)[0] > 0)
     }
 
     fn report(&mut self, at: SimTime, check: CheckSpec, evidence: Evidence) {
         self.violations.record(at, check, Err(evidence));
     }
 
-    fn find_last_report(&self, node: NodeId, selects: impl Fn(&Event) -> bool) -> Option<ObservationId> {
-        self.earlier.find_last(|other, event| other == node && selects(event))
+    fn find_last_report(
+        &self,
+        node: NodeId,
+        selects: impl Fn(&Event) -> bool,
+    ) -> Option<ObservationId> {
+        self.earlier
+            .find_last(|other, event| other == node && selects(event))
     }
 
     /// Finds the latest transaction that wrote an entry that `selects` accepts.
@@ -306,15 +420,33 @@ impl ClusterMonitor {
                 own.heartbeats.insert(server);
             }
             Event::LostDisk => {
-                self.shards.iter_mut().for_each(|shard| shard.without_disk = shard.without_disk.with(server));
+                self.shards
+                    .iter_mut()
+                    .for_each(|shard| shard.without_disk = shard.without_disk.with(server));
             }
-            Event::Loaded { shard, ref revisions } => {
+            Event::Loaded {
+                shard,
+                ref revisions,
+            } => {
                 self.shards[shard].stored.insert(server, revisions.clone());
             }
-            Event::Stored { shard, key, revision, .. } => {
-                self.shards[shard].stored.entry(server).or_default().insert(key, revision);
+            Event::Stored {
+                shard,
+                key,
+                revision,
+                ..
+            } => {
+                self.shards[shard]
+                    .stored
+                    .entry(server)
+                    .or_default()
+                    .insert(key, revision);
             }
-            Event::Acknowledged { shard, key, revision } => {
+            Event::Acknowledged {
+                shard,
+                key,
+                revision,
+            } => {
                 let latest = self.shards[shard].acknowledged.entry(key).or_default();
                 *latest = revision.max(*latest);
             }
@@ -324,10 +456,16 @@ impl ClusterMonitor {
             Event::LearnedTerm { shard, term } => {
                 own.learned_terms.insert(shard, term);
             }
-            Event::Follows { shard, following_term: Some(term) } => {
+            Event::Follows {
+                shard,
+                following_term: Some(term),
+            } => {
                 own.following_terms.insert(shard, term);
             }
-            Event::Follows { shard, following_term: None } => {
+            Event::Follows {
+                shard,
+                following_term: None,
+            } => {
                 own.following_terms.remove(&shard);
             }
             Event::Synchronised { shard } => {
@@ -350,48 +488,82 @@ impl ClusterMonitor {
         let (own, node) = (&self.servers[server.index()], server.node());
         let (check, evidence) = match *event {
             Event::ServedRead { shard, term } if own.learned_terms.get(&shard) > Some(&term) => {
-                let message =
-                    format!("{node} serves a read of shard {shard}, but knows that term {term} has ended");
+                let message = format!(
+                    "{node} serves a read of shard {shard}, but knows that term {term} has ended"
+                );
                 let learned = self.find_last_report(
                     node,
                     |event| matches!(*event, Event::LearnedTerm { shard: own, .. } if own == shard),
                 );
-                (DEPOSED_READS, Evidence::new("deposed-read", message).with_clash(learned))
-            }
-            Event::Judged { server, health: Health::Good } if !own.heartbeats.contains(&server) => {
-                let message = format!("{node} declares {} GOOD without a heartbeat from it", server.node());
-                let elected = self.find_last_report(node, |event| matches!(event, Event::Supervises { .. }));
                 (
-                    HEALTH,
-                    Evidence::new("no-heartbeat", message).with_nodes([server.node()]).with_clash(elected),
+                    DEPOSED_READS,
+                    Evidence::new("deposed-read", message).with_clash(learned),
                 )
             }
-            Event::Refused { shard, following_term, .. }
-                if own.following_terms.get(&shard) == Some(&following_term) =>
-            {
-                let message =
-                    format!("{node} refuses a write of shard {shard} from the leader that it follows");
+            Event::Judged {
+                server,
+                health: Health::Good,
+            } if !own.heartbeats.contains(&server) => {
+                let message = format!(
+                    "{node} declares {} GOOD without a heartbeat from it",
+                    server.node()
+                );
+                let elected =
+                    self.find_last_report(node, |event| matches!(event, Event::Supervises { .. }));
+                (
+                    HEALTH,
+                    Evidence::new("no-heartbeat", message)
+                        .with_nodes([server.node()])
+                        .with_clash(elected),
+                )
+            }
+            Event::Refused {
+                shard,
+                following_term,
+                ..
+            } if own.following_terms.get(&shard) == Some(&following_term) => {
+                let message = format!(
+                    "{node} refuses a write of shard {shard} from the leader that it follows"
+                );
                 let evidence = Evidence::new("refused-own-leader", message);
-                (KEEPS_FOLLOWERS, evidence.with_clash(self.find_follower_state(node, shard)))
+                (
+                    KEEPS_FOLLOWERS,
+                    evidence.with_clash(self.find_follower_state(node, shard)),
+                )
             }
-            Event::Refused { shard, is_listed: true, .. } if !own.following_terms.contains_key(&shard) => {
+            Event::Refused {
+                shard,
+                is_listed: true,
+                ..
+            } if !own.following_terms.contains_key(&shard) => {
                 let why = "it knows that Current lists it, but it has not started to resynchronise";
-                let evidence =
-                    Evidence::new("no-resync", format!("{node} refuses a write of shard {shard}: {why}"));
-                (KEEPS_FOLLOWERS, evidence.with_clash(self.find_follower_state(node, shard)))
+                let evidence = Evidence::new(
+                    "no-resync",
+                    format!("{node} refuses a write of shard {shard}: {why}"),
+                );
+                (
+                    KEEPS_FOLLOWERS,
+                    evidence.with_clash(self.find_follower_state(node, shard)),
+                )
             }
-            Event::CaughtUp { server, position, digest }
-                if self.servers[server.index()]
-                    .logged
-                    .is_some_and(|logged| logged.0 == position && logged.1 != digest) =>
+            Event::CaughtUp {
+                server,
+                position,
+                digest,
+            } if self.servers[server.index()]
+                .logged
+                .is_some_and(|logged| logged.0 == position && logged.1 != digest) =>
             {
                 let primary = server.node();
                 let differs = format!("{node} has other documents than its primary {primary}");
                 let message = format!("at index {} of the log, {differs}", position.index);
-                let logged = self.find_last_report(primary, |event| matches!(event, Event::Logged { .. }));
+                let logged =
+                    self.find_last_report(primary, |event| matches!(event, Event::Logged { .. }));
                 (
                     SECONDARY,
-                    Evidence::new("documents-differ", message).with_nodes([primary]).with_clash(logged),
+                    Evidence::new("documents-differ", message)
+                        .with_nodes([primary])
+                        .with_clash(logged),
                 )
             }
             _ => return,
@@ -413,15 +585,18 @@ impl ClusterMonitor {
         clock: SimTime,
     ) {
         let node = server.node();
-        if let Some(writer) =
-            self.shards[shard].writers.get(&version).filter(|writer| **writer != Some(server))
+        if let Some(writer) = self.shards[shard]
+            .writers
+            .get(&version)
+            .filter(|writer| **writer != Some(server))
         {
             let (kind, planned) = match writer {
                 Some(other) => ("not-the-leader", format!("names {}", other.node())),
                 None => ("resigned-leader", "orders it to resign".to_owned()),
             };
             let detail = format!(
-                "{node} accepts a write of shard {shard}, but version {version} of the Plan {planned}"
+                "{node} accepts a write of shard {shard}, but version {version} of the Plan \
+                 {planned}"
             );
             let evidence = Evidence::new(kind, detail)
                 .with_nodes([node])
@@ -429,20 +604,38 @@ impl ClusterMonitor {
                 .with_clash(self.find_update_of_plan(shard, version));
             self.report(at, ONE_LEADER, evidence);
         }
-        let silence = self.servers[server.index()].agency_contact.map(|contact| clock.since(contact));
+        let silence = self.servers[server.index()]
+            .agency_contact
+            .map(|contact| clock.since(contact));
         if let Some(silence) = silence.filter(|silence| *silence > self.config.isolation_limit) {
-            let message = format!("{node} accepts a write after {silence} without contact to the Agency");
-            let contact = self.find_last_report(node, |event| matches!(event, Event::ReachedAgency { .. }));
-            let evidence = Evidence::new("isolated-write", message).with_nodes([node]).with_clash(contact);
+            let message =
+                format!("{node} accepts a write after {silence} without contact to the Agency");
+            let contact =
+                self.find_last_report(node, |event| matches!(event, Event::ReachedAgency { .. }));
+            let evidence = Evidence::new("isolated-write", message)
+                .with_nodes([node])
+                .with_clash(contact);
             self.report(at, ISOLATION, evidence);
         }
     }
 
-    fn check_candidates(&mut self, at: SimTime, shard: ShardId, keys: std::ops::RangeInclusive<u32>) {
+    fn check_candidates(
+        &mut self,
+        at: SimTime,
+        shard: ShardId,
+        keys: std::ops::RangeInclusive<u32>,
+    ) {
         let history = &self.shards[shard];
-        let candidates = self.state.currents[shard].candidates.difference(history.without_disk);
+        let candidates = self.state.currents[shard]
+            .candidates
+            .difference(history.without_disk);
         let missing = candidates.iter().find_map(|server| {
-            let stored = |key| history.stored.get(&server).and_then(|stored| stored.get(key));
+            let stored = |key| {
+                history
+                    .stored
+                    .get(&server)
+                    .and_then(|stored| stored.get(key))
+            };
             let mut acknowledged = history.acknowledged.range(keys.clone());
             acknowledged
                 .find(|(key, revision)| stored(*key) < Some(revision))
@@ -450,10 +643,15 @@ impl ClusterMonitor {
         });
         if let Some((node, key, revision)) = missing {
             let detail = format!(
-                "Current lists {node} for shard {shard}, but {node} lacks an acknowledged write of key {key}"
+                "Current lists {node} for shard {shard}, but {node} lacks an acknowledged write \
+                 of key {key}"
             );
             let acknowledged = self.earlier.find_last(|_, event| match *event {
-                Event::Acknowledged { shard: s, key: k, revision: r } => (s, k, r) == (shard, key, revision),
+                Event::Acknowledged {
+                    shard: s,
+                    key: k,
+                    revision: r,
+                } => (s, k, r) == (shard, key, revision),
                 _ => false,
             });
             // If the current observation is the acknowledgement, it contradicts Current.
@@ -461,7 +659,9 @@ impl ClusterMonitor {
             self.report(
                 at,
                 IN_SYNC,
-                Evidence::new("missing-write", detail).with_nodes([node]).with_clash(clash),
+                Evidence::new("missing-write", detail)
+                    .with_nodes([node])
+                    .with_clash(clash),
             );
         }
     }
@@ -470,7 +670,10 @@ impl ClusterMonitor {
     fn on_takeover(&mut self, at: SimTime, server: ServerId, shard: ShardId) {
         let history = &mut self.shards[shard];
         if history.without_disk.contains(server)
-            && history.earlier_candidates.difference(history.without_disk).is_empty()
+            && history
+                .earlier_candidates
+                .difference(history.without_disk)
+                .is_empty()
         {
             history.acknowledged.clear();
         }
@@ -478,16 +681,29 @@ impl ClusterMonitor {
         self.check_candidates(at, shard, 0..=u32::MAX);
     }
 
-    fn check_agreement(&mut self, at: SimTime, node: NodeId, revision: u64, transaction: &Arc<Transaction>) {
-        if self.transactions.entry(revision).or_insert_with(|| transaction.clone()) != transaction {
+    fn check_agreement(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        revision: u64,
+        transaction: &Arc<Transaction>,
+    ) {
+        if self
+            .transactions
+            .entry(revision)
+            .or_insert_with(|| transaction.clone())
+            != transaction
+        {
             let detail = format!(
-                "{node} applies a transaction at revision {revision} that differs from an earlier one"
+                "{node} applies a transaction at revision {revision} that differs from an \
+                 earlier one"
             );
             let other = self.earlier.find_last(
                 |_, event| matches!(event, Event::Transacted { state, .. } if state.revision == revision),
             );
-            let evidence =
-                Evidence::new("different-transactions", detail).with_nodes([node]).with_clash(other);
+            let evidence = Evidence::new("different-transactions", detail)
+                .with_nodes([node])
+                .with_clash(other);
             self.report(at, AGREEMENT, evidence);
         }
     }
@@ -520,7 +736,10 @@ impl ClusterMonitor {
                         (old.mode, record.mode) == (Mode::CleaningOut, Mode::Spare),
                     );
                     let was_secondary = matches!(old.mode, Mode::SecondaryOf(_));
-                    self.count("secondaries_replaced", was_secondary && record.mode == Mode::Spare);
+                    self.count(
+                        "secondaries_replaced",
+                        was_secondary && record.mode == Mode::Spare,
+                    );
                     self.count("servers_upgraded", record.release > old.release);
                 }
                 _ => {}
@@ -530,7 +749,9 @@ impl ClusterMonitor {
 
     fn on_new_plan(&mut self, at: SimTime, shard: ShardId, before: &AgencyState) {
         let (old, new): (Plan, Plan) = (before.plans[shard], self.state.plans[shard]);
-        self.shards[shard].writers.insert(new.version, (!new.is_resigning).then_some(new.leader));
+        self.shards[shard]
+            .writers
+            .insert(new.version, (!new.is_resigning).then_some(new.leader));
         let has_new_leader = old.version > 0 && new.leader != old.leader;
         let removed = old.servers.difference(new.servers);
         self.count("failovers", has_new_leader && new.job.is_none());
@@ -539,19 +760,36 @@ impl ClusterMonitor {
         let is_eligible =
             candidates.is_empty() || candidates.contains(new.leader) || self.config.secondaries > 0;
         let (kind, problem) = if new.version != old.version + 1 {
-            ("outdated-plan", format!("version {} replaces version {}", new.version, old.version))
+            (
+                "outdated-plan",
+                format!("version {} replaces version {}", new.version, old.version),
+            )
         } else if has_new_leader && !is_eligible {
             (
                 "leader-not-a-candidate",
-                format!("the new leader {} is no failover candidate", new.leader.node()),
+                format!(
+                    "the new leader {} is no failover candidate",
+                    new.leader.node()
+                ),
             )
         } else if let Some(job) = old.job.filter(|job| !removed.without(job.from).is_empty()) {
-            ("wrong-server-removed", format!("a move away from {} removes another server", job.from.node()))
+            (
+                "wrong-server-removed",
+                format!(
+                    "a move away from {} removes another server",
+                    job.from.node()
+                ),
+            )
         } else {
             return;
         };
         let evidence = Evidence::new(kind, format!("in the Plan of shard {shard}, {problem}"))
-            .with_nodes([old.leader, new.leader].into_iter().chain(removed.iter()).map(ServerId::node))
+            .with_nodes(
+                [old.leader, new.leader]
+                    .into_iter()
+                    .chain(removed.iter())
+                    .map(ServerId::node),
+            )
             .with_clash(self.find_update_of_plan(shard, old.version));
         self.report(at, PRECONDITIONS, evidence);
     }
@@ -562,16 +800,22 @@ impl ClusterMonitor {
             history.earlier_candidates = old.candidates;
         } else if self.config.secondaries == 0 {
             let removed = old.in_sync.difference(new.in_sync);
-            let needless = removed.difference(history.dropped).difference(history.without_disk).iter().next();
+            let needless = removed
+                .difference(history.dropped)
+                .difference(history.without_disk)
+                .iter()
+                .next();
             history.dropped = history.dropped.difference(removed);
             self.count("followers_dropped", removed.len());
             if let Some(node) = needless.map(ServerId::node) {
                 let detail = format!(
-                    "Current of shard {shard} no longer lists {node}, but the leader has not dropped {node}"
+                    "Current of shard {shard} no longer lists {node}, but the leader has not \
+                     dropped {node}"
                 );
                 let listed = self.find_update_of_current(shard);
-                let evidence =
-                    Evidence::new("removed-without-drop", detail).with_nodes([node]).with_clash(listed);
+                let evidence = Evidence::new("removed-without-drop", detail)
+                    .with_nodes([node])
+                    .with_clash(listed);
                 self.report(at, KEEPS_FOLLOWERS, evidence);
             }
         }
@@ -589,8 +833,16 @@ mod tests {
         let config = Config::from_settings(&Settings::default(), &[]);
         let mut monitor = ClusterMonitor::new(&config, Hosts::new(config.nodes(), None));
         for (term, is_deposed) in [(1, false), (2, true)] {
-            monitor.observe(SimTime::ZERO, NodeId(5), &Event::LearnedTerm { shard: 0, term });
-            monitor.observe(SimTime::ZERO, NodeId(5), &Event::ServedRead { shard: 0, term: 1 });
+            monitor.observe(
+                SimTime::ZERO,
+                NodeId(5),
+                &Event::LearnedTerm { shard: 0, term },
+            );
+            monitor.observe(
+                SimTime::ZERO,
+                NodeId(5),
+                &Event::ServedRead { shard: 0, term: 1 },
+            );
             assert_eq!(monitor.violation(DEPOSED_READS.name).is_some(), is_deposed);
         }
     }

@@ -1,5 +1,5 @@
-//! Each node runs one [`Task`]. An agent also runs one node of the protocol [`Consensus`], which numbers the
-//! agents from 0.
+//! Each node runs one [`Task`]. An agent also runs one node of the protocol [`Consensus`], which
+//! numbers the agents from 0.
 
 use std::sync::Arc;
 
@@ -93,7 +93,12 @@ impl<G: Consensus> OutputWrapper<Node<G>, G> for ConsensusScope {
     fn to_nested_node_id(&self, outer: NodeId) -> NodeId {
         NodeId(outer.0 - self.first_agent)
     }
-    fn route_response(&self, _: ClientId, _: RequestId, _: G::Response) -> ResponseDestination<Node<G>> {
+    fn route_response(
+        &self,
+        _: ClientId,
+        _: RequestId,
+        _: G::Response,
+    ) -> ResponseDestination<Node<G>> {
         ResponseDestination::Discarded
     }
 }
@@ -113,29 +118,51 @@ impl<G: Consensus> Process for Node<G> {
     fn start(cluster: &ClusterConfig, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
         let config = &cluster.config;
         let own = boot.select_nested_process_records(Some, |record| {
-            if let Either::First(own) = record { Some(own.clone()) } else { None }
+            if let Either::First(own) = record {
+                Some(own.clone())
+            } else {
+                None
+            }
         });
         let task = ctx.run_process(&TaskScope, |ctx| Task::start(cluster, own, ctx));
         let consensus = (config.role_of(task.id) == Role::Agent).then(|| {
             let own = boot.select_nested_process_records(Some, |record| {
-                if let Either::Second(own) = record { Some(own.clone()) } else { None }
+                if let Either::Second(own) = record {
+                    Some(own.clone())
+                } else {
+                    None
+                }
             });
-            let store = AgencyStore { state: Arc::new(AgencyState::new(config)), unreported: Vec::new() };
-            let scope = ConsensusScope { first_agent: config.coordinators };
+            let store = AgencyStore {
+                state: Arc::new(AgencyState::new(config)),
+                unreported: Vec::new(),
+            };
+            let scope = ConsensusScope {
+                first_agent: config.coordinators,
+            };
             ctx.run_process(&scope, |ctx| G::start_agent(config, store, own, ctx))
         });
-        let mut node = Node { task, consensus, delayed_timers: Vec::new(), reported_revision: 0 };
+        let mut node = Node {
+            task,
+            consensus,
+            delayed_timers: Vec::new(),
+            reported_revision: 0,
+        };
         node.connect_agent(ctx);
         node
     }
 
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
         match message {
-            Either::First(message) => self.run_task(ctx, |task, ctx| task.on_message(from, message, ctx)),
+            Either::First(message) => {
+                self.run_task(ctx, |task, ctx| task.on_message(from, message, ctx))
+            }
             Either::Second(_) if self.is_stopped() => {}
             Either::Second(message) => {
                 let from = NodeId(from.0 - self.task.cluster.config.coordinators);
-                self.run_consensus(ctx, |consensus, ctx| consensus.on_message(from, message, ctx));
+                self.run_consensus(ctx, |consensus, ctx| {
+                    consensus.on_message(from, message, ctx)
+                });
             }
         }
         self.connect_agent(ctx);
@@ -145,12 +172,20 @@ impl<G: Consensus> Process for Node<G> {
         match timer {
             Either::First(timer) => self.run_task(ctx, |task, ctx| task.on_timer(timer, ctx)),
             Either::Second(timer) if self.is_stopped() => self.delayed_timers.push(timer),
-            Either::Second(timer) => self.run_consensus(ctx, |consensus, ctx| consensus.on_timer(timer, ctx)),
+            Either::Second(timer) => {
+                self.run_consensus(ctx, |consensus, ctx| consensus.on_timer(timer, ctx))
+            }
         }
         self.connect_agent(ctx);
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: Request, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: Request,
+        ctx: &mut Context<Self>,
+    ) {
         self.run_task(ctx, |task, ctx| task.on_request(client, id, request, ctx));
     }
 
@@ -160,11 +195,18 @@ impl<G: Consensus> Process for Node<G> {
     }
 
     /// On an agent, only the consensus protocol writes to the disk.
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         if self.consensus.is_none() {
             return self.run_task(ctx, |task, ctx| task.on_durable(write, result, ctx));
         }
-        self.run_consensus(ctx, |consensus, ctx| consensus.on_durable(write, result, ctx));
+        self.run_consensus(ctx, |consensus, ctx| {
+            consensus.on_durable(write, result, ctx)
+        });
         self.connect_agent(ctx);
     }
 
@@ -177,17 +219,21 @@ impl<G: Consensus> Process for Node<G> {
     }
 
     fn takes_part(&self) -> bool {
-        !matches!(self.task.state, TaskState::Broken) && self.consensus.as_ref().is_none_or(G::takes_part)
+        !matches!(self.task.state, TaskState::Broken)
+            && self.consensus.as_ref().is_none_or(G::takes_part)
     }
 
-    /// If only some nodes recover from random faults, they include a majority of each of these sets.
+    /// If only some nodes recover from random faults, they include a majority of each of these
+    /// sets.
     fn electorates(&self) -> Vec<Vec<NodeId>> {
         let config = &self.task.cluster.config;
         let sets = [config.servers_of(Role::Agent), config.data_servers()];
-        sets.map(|set| set.iter().map(ServerId::node).collect()).to_vec()
+        sets.map(|set| set.iter().map(ServerId::node).collect())
+            .to_vec()
     }
 
-    /// Any operation may need the Agency, because only the Agency drops followers and replaces leaders.
+    /// Any operation may need the Agency, because only the Agency drops followers and replaces
+    /// leaders.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let config = &available.first()?.1.task.cluster.config;
         let require = |role, servers: ServerSet, needed: u32| Quorum {
@@ -195,11 +241,22 @@ impl<G: Consensus> Process for Node<G> {
             members: servers.iter().map(ServerId::node).collect(),
             needed: needed as usize,
         };
-        let mut quorums = vec![require("agents", config.servers_of(Role::Agent), config.agents / 2 + 1)];
-        quorums
-            .extend(config.scheduler().map(|scheduler| require("schedulers", ServerSet::only(scheduler), 1)));
-        let states = available.iter().filter_map(|(_, node)| Some(&node.consensus.as_ref()?.store().state));
-        let Some(state) = states.max_by_key(|state| state.revision) else { return Some(quorums) };
+        let mut quorums = vec![require(
+            "agents",
+            config.servers_of(Role::Agent),
+            config.agents / 2 + 1,
+        )];
+        quorums.extend(
+            config
+                .scheduler()
+                .map(|scheduler| require("schedulers", ServerSet::only(scheduler), 1)),
+        );
+        let states = available
+            .iter()
+            .filter_map(|(_, node)| Some(&node.consensus.as_ref()?.store().state));
+        let Some(state) = states.max_by_key(|state| state.revision) else {
+            return Some(quorums);
+        };
         let is_active = |server| state.mode(server) == Mode::Active;
         quorums.push(require(
             "active coordinators",
@@ -217,8 +274,14 @@ impl<G: Consensus> Process for Node<G> {
             let usable = config.data_servers().filter(is_active).union(plan.servers);
             quorums.push(require("DB servers", usable, config.write_concern));
             let with_copy = current.candidates.filter(|server| !has_no_copy(server));
-            let successors = if config.secondaries > 0 { plan.servers } else { with_copy };
-            quorums.extend((!successors.is_empty()).then(|| require("in-sync servers", successors, 1)));
+            let successors = if config.secondaries > 0 {
+                plan.servers
+            } else {
+                with_copy
+            };
+            quorums.extend(
+                (!successors.is_empty()).then(|| require("in-sync servers", successors, 1)),
+            );
         }
         quorums.sort_by_key(|quorum| (quorum.role, quorum.members.clone()));
         quorums.dedup();
@@ -226,7 +289,11 @@ impl<G: Consensus> Process for Node<G> {
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
-        if let TaskState::DbServer(server) = &self.task.state { Some(server.list_values(keys)) } else { None }
+        if let TaskState::DbServer(server) = &self.task.state {
+            Some(server.list_values(keys))
+        } else {
+            None
+        }
     }
 
     fn stores_key(&self, key: u32) -> bool {
@@ -240,7 +307,9 @@ impl<G: Consensus> Process for Node<G> {
             TaskState::Coordinator(coordinator) => {
                 (!coordinator.is_serving()).then(|| "refuses requests".to_owned())
             }
-            TaskState::Agent(_) => describe_in_cluster(first_agent, || self.consensus.as_ref()?.waits_for()),
+            TaskState::Agent(_) => {
+                describe_in_cluster(first_agent, || self.consensus.as_ref()?.waits_for())
+            }
             TaskState::DbServer(server) => Some(server.describe_wait()),
             TaskState::Broken | TaskState::Scheduler(_) => None,
         }
@@ -248,7 +317,8 @@ impl<G: Consensus> Process for Node<G> {
 }
 
 impl<G: Consensus> Node<G> {
-    /// Returns the latest state of the Agency that this agent has applied, or this DB server has received.
+    /// Returns the latest state of the Agency that this agent has applied, or this DB server has
+    /// received.
     pub(super) fn find_known_agency_state(&self) -> Option<&Arc<AgencyState>> {
         match &self.task.state {
             TaskState::DbServer(server) => server.cache.state(),
@@ -268,13 +338,22 @@ impl<G: Consensus> Node<G> {
         ctx.run_process(&TaskScope, |ctx| handler(&mut self.task, ctx));
     }
 
-    fn run_consensus(&mut self, ctx: &mut Context<Self>, handler: impl FnOnce(&mut G, &mut Context<G>)) {
-        let Some(consensus) = &mut self.consensus else { return };
-        let scope = ConsensusScope { first_agent: self.task.cluster.config.coordinators };
+    fn run_consensus(
+        &mut self,
+        ctx: &mut Context<Self>,
+        handler: impl FnOnce(&mut G, &mut Context<G>),
+    ) {
+        let Some(consensus) = &mut self.consensus else {
+            return;
+        };
+        let scope = ConsensusScope {
+            first_agent: self.task.cluster.config.coordinators,
+        };
         ctx.run_process(&scope, |ctx| handler(consensus, ctx));
     }
 
-    /// Passes an agent's transactions to the consensus protocol, and the replicated state back to the agent.
+    /// Passes an agent's transactions to the consensus protocol, and the replicated state back to
+    /// the agent.
     fn connect_agent(&mut self, ctx: &mut Context<Self>) {
         if let TaskState::Agent(agent) = &mut self.task.state {
             for transaction in std::mem::take(&mut agent.proposals) {
@@ -284,10 +363,15 @@ impl<G: Consensus> Node<G> {
                 });
             }
             for timer in std::mem::take(&mut self.delayed_timers) {
-                ctx.set_timer(Either::Second(timer), self.task.cluster.config.resend_interval());
+                ctx.set_timer(
+                    Either::Second(timer),
+                    self.task.cluster.config.resend_interval(),
+                );
             }
         }
-        let Some(consensus) = &mut self.consensus else { return };
+        let Some(consensus) = &mut self.consensus else {
+            return;
+        };
         for (transaction, state) in consensus.store_mut().unreported.drain(..) {
             self.reported_revision = state.revision;
             ctx.observe(Event::Transacted { state, transaction });
@@ -295,7 +379,9 @@ impl<G: Consensus> Node<G> {
         let state = &consensus.store().state;
         if state.revision > self.reported_revision {
             self.reported_revision = state.revision;
-            ctx.observe(Event::RestoredSnapshot { state: state.clone() });
+            ctx.observe(Event::RestoredSnapshot {
+                state: state.clone(),
+            });
         }
         if let TaskState::Agent(agent) = &mut self.task.state {
             let (term, state) = (consensus.leads(), &consensus.store().state);

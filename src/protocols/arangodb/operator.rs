@@ -1,7 +1,8 @@
 //! The tools of an operator, which run on the node that receives an admin command.
 //!
-//! The tools execute one command at a time, and repeat each request until it gets a response or times out. The
-//! Agency remembers the latest command of each node, so a repeated request has no second effect.
+//! The tools execute one command at a time, and repeat each request until it gets a response or
+//! times out. The Agency remembers the latest command of each node, so a repeated request has no
+//! second effect.
 
 use std::collections::VecDeque;
 
@@ -58,16 +59,28 @@ impl Operator {
         }
     }
 
-    pub(super) fn on_command_result(&mut self, number: u64, result: Result<(), &'static str>, ctx: &mut Ctx) {
-        let Some(first) = self.commands.front().filter(|first| first.number == number) else { return };
+    pub(super) fn on_command_result(
+        &mut self,
+        number: u64,
+        result: Result<(), &'static str>,
+        ctx: &mut Ctx,
+    ) {
+        let Some(first) = self.commands.front().filter(|first| first.number == number) else {
+            return;
+        };
         report_result(first.command, result, ctx);
         self.commands.pop_front();
         self.start_command(ctx);
     }
 
     pub(super) fn on_shard_result(&mut self, id: RequestId, result: ShardResult, ctx: &mut Ctx) {
-        let is_awaited = self.tool.create_request().is_some_and(|(_, request)| request.id == id);
-        let Some(first) = self.commands.front_mut().filter(|_| is_awaited) else { return };
+        let is_awaited = self
+            .tool
+            .create_request()
+            .is_some_and(|(_, request)| request.id == id);
+        let Some(first) = self.commands.front_mut().filter(|_| is_awaited) else {
+            return;
+        };
         first.waited = SimDuration::ZERO;
         let number = first.number;
         if self.tool.on_result(result, ctx) {
@@ -79,17 +92,25 @@ impl Operator {
 
     /// Removes the commands that have timed out. The next request goes to another coordinator.
     pub(super) fn on_resend_timer(&mut self, ctx: &mut Ctx) {
-        let Some(started) = self.commands.front().map(|first| first.number) else { return };
+        let Some(started) = self.commands.front().map(|first| first.number) else {
+            return;
+        };
         self.coordinator = ServerId((self.coordinator.0 + 1) % self.config.coordinators);
         self.commands.retain_mut(|pending| {
             pending.waited = pending.waited + self.config.resend_interval();
             let has_timed_out = pending.waited > self.config.command_timeout();
             if has_timed_out {
-                ctx.observe(Event::CommandTimedOut { command: pending.command });
+                ctx.observe(Event::CommandTimedOut {
+                    command: pending.command,
+                });
             }
             !has_timed_out
         });
-        if self.commands.front().is_some_and(|first| first.number == started) {
+        if self
+            .commands
+            .front()
+            .is_some_and(|first| first.number == started)
+        {
             self.send_request(ctx);
         } else {
             self.start_command(ctx);
@@ -99,14 +120,21 @@ impl Operator {
     fn start_command(&mut self, ctx: &mut Ctx) {
         self.tool.abort();
         while let Some(&PendingCommand { command, .. }) = self.commands.front() {
-            let Err(reason) = self.tool.start(command) else { return self.send_request(ctx) };
+            let Err(reason) = self.tool.start(command) else {
+                return self.send_request(ctx);
+            };
             report_result(command, Err(reason), ctx);
             self.commands.pop_front();
         }
     }
 
     fn send_request(&self, ctx: &mut Ctx) {
-        let Some(&PendingCommand { number, command, .. }) = self.commands.front() else { return };
+        let Some(&PendingCommand {
+            number, command, ..
+        }) = self.commands.front()
+        else {
+            return;
+        };
         if let Some((shard, request)) = self.tool.create_request() {
             ctx.send_now(self.coordinator.node(), Message::Forward { shard, request });
         } else {

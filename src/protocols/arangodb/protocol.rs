@@ -50,28 +50,40 @@ pub(in crate::protocols) const fn define_protocol<G: Consensus>() -> Protocol {
     }
 }
 
-/// A failover to a secondary discards acknowledged writes, which clients may have read. No level survives that.
+/// A failover to a secondary discards acknowledged writes, which clients may have read. No level
+/// survives that.
 fn list_promises(settings: &Settings) -> &'static [ConsistencyPromise] {
     match Config::from_settings(settings, &[]) {
-        Config { secondaries: 1.., .. } => &[],
-        Config { fence_reads: true, .. } => LINEARIZABLE,
-        Config { fence_reads: false, .. } => LINEARIZABLE_WRITES,
+        Config {
+            secondaries: 1.., ..
+        } => &[],
+        Config {
+            fence_reads: true, ..
+        } => LINEARIZABLE,
+        Config {
+            fence_reads: false, ..
+        } => LINEARIZABLE_WRITES,
     }
 }
 
 fn validate<G: Consensus>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = Config::from_settings(settings, &[]);
     let mut problems = config.problems();
-    if let Some(network) =
-        around.network.filter(|_| problems.is_empty() && around.nodes == Some(config.nodes()))
+    if let Some(network) = around
+        .network
+        .filter(|_| problems.is_empty() && around.nodes == Some(config.nodes()))
     {
-        problems.extend(config.check_hosts(&Hosts::new(config.nodes(), network.topology.as_deref())));
+        problems
+            .extend(config.check_hosts(&Hosts::new(config.nodes(), network.topology.as_deref())));
     }
     if around.loses_all_messages() {
-        problems
-            .push(KeyProblem::new("loss", "the cluster cannot start: every message between nodes is lost"));
-    } else if let Some(trip) =
-        around.min_round_trip(G::VOTE_BYTES).filter(|_| config.agents > 1 && problems.is_empty())
+        problems.push(KeyProblem::new(
+            "loss",
+            "the cluster cannot start: every message between nodes is lost",
+        ));
+    } else if let Some(trip) = around
+        .min_round_trip(G::VOTE_BYTES)
+        .filter(|_| config.agents > 1 && problems.is_empty())
     {
         let vote = (trip.total(), trip.find_key_with_longest_delay());
         let timeout = ("election_timeout_max", config.election_timeout_max);
@@ -94,7 +106,11 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         Bug::SecondarySkipsChanges.into(),
         Bug::IsolatedPrimaryWrites.into(),
     ];
-    effects.require(has_secondaries, "there are no secondaries: set `secondaries`", of_secondaries);
+    effects.require(
+        has_secondaries,
+        "there are no secondaries: set `secondaries`",
+        of_secondaries,
+    );
     effects.require(
         config.schedulers > 0,
         "there is no scheduler: set `schedulers = 1`",
@@ -102,7 +118,11 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     );
     effects.require_command(&["upgrade"], [Bug::RefusesNewerVersion]);
     effects.require_command(&["restore"], ["allow_restore"]);
-    effects.require(config.agents > 1, "a single agent has no lagging peer", ["compaction_keep"]);
+    effects.require(
+        config.agents > 1,
+        "a single agent has no lagging peer",
+        ["compaction_keep"],
+    );
 
     // A shard with one replica has a follower while it moves.
     let follower_bugs = [
@@ -114,8 +134,12 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         Bug::DropsFollowerAfterAnswer,
         Bug::PromotesStaleFollower,
     ];
-    let of_followers = follower_bugs.into_iter().map(Into::into).chain(["follower_timeout"]);
-    let has_followers = config.replication_factor > 1 || !has_secondaries && effects.may_send(MOVES);
+    let of_followers = follower_bugs
+        .into_iter()
+        .map(Into::into)
+        .chain(["follower_timeout"]);
+    let has_followers =
+        config.replication_factor > 1 || !has_secondaries && effects.may_send(MOVES);
     effects.require(
         has_followers,
         "shards have no synchronous followers: raise `replication_factor`",
@@ -127,8 +151,16 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         ["fence_reads"],
     );
 
-    let move_bugs = [Bug::ReclaimsResignedShard, Bug::ReportsOutdatedFollowers, Bug::RemovesWrongFollower];
-    effects.require(!has_secondaries, "shards cannot move in a cluster with secondaries", move_bugs);
+    let move_bugs = [
+        Bug::ReclaimsResignedShard,
+        Bug::ReportsOutdatedFollowers,
+        Bug::RemovesWrongFollower,
+    ];
+    effects.require(
+        !has_secondaries,
+        "shards cannot move in a cluster with secondaries",
+        move_bugs,
+    );
     effects.require_command(MOVES, move_bugs);
     effects.require_fault(&["replace", "bit_rot"], [Bug::EmptyLeaderWipesFollowers]);
     effects.require_spare_disk(config.max_damaged_disks() > 0);
@@ -153,12 +185,25 @@ fn declare_scopes_of_keys(config: &Config, effects: &mut Effects<'_>) {
     effects.apply_to_role(
         "DB servers and secondaries",
         first_data_server..scheduler,
-        ["fence_reads", "follower_timeout", "poll_interval", "isolation_limit"],
+        [
+            "fence_reads",
+            "follower_timeout",
+            "poll_interval",
+            "isolation_limit",
+        ],
     );
     effects.apply_to_role("schedulers", scheduler..config.nodes(), ["task_timeout"]);
-    effects.apply_to_role("coordinators and agents", 0..first_data_server, ["prompt_handover"]);
+    effects.apply_to_role(
+        "coordinators and agents",
+        0..first_data_server,
+        ["prompt_handover"],
+    );
     let supervisors = (first_agent..first_data_server).chain(scheduler..config.nodes());
-    effects.apply_to_role("agents and schedulers", supervisors, ["ok_threshold", "supervision_interval"]);
+    effects.apply_to_role(
+        "agents and schedulers",
+        supervisors,
+        ["ok_threshold", "supervision_interval"],
+    );
 
     // Every node derives the timeout of admin commands from these keys.
     if !effects.may_inject(&["admin"]) {
@@ -167,7 +212,11 @@ fn declare_scopes_of_keys(config: &Config, effects: &mut Effects<'_>) {
     }
 }
 
-fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+fn run_cluster<G: Consensus>(
+    scenario: &Scenario,
+    seed: Seed,
+    watcher: &mut dyn Watcher,
+) -> Outcome {
     let config = Config::from_settings(&scenario.protocol_settings, &scenario.bugs);
     let hosts = Hosts::new(scenario.nodes, scenario.network.topology.as_deref());
     let read_config = |settings: &Settings| ClusterConfig {
@@ -178,14 +227,22 @@ fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn 
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings).config;
         let timeouts = (config.election_timeout_min, config.election_timeout_max);
-        let (latency, vote) = (scenario.network.tail_latency(), scenario.estimate_vote_time(timeouts.0));
+        let (latency, vote) = (
+            scenario.network.tail_latency(),
+            scenario.estimate_vote_time(timeouts.0),
+        );
         // A failover and a resynchronisation take several transactions.
-        let steps = config.usual_recovery_time() + config.grace + scenario.estimate_slow_round_trip() * 20;
+        let steps =
+            config.usual_recovery_time() + config.grace + scenario.estimate_slow_round_trip() * 20;
         estimate_election_time(3, config.agents, timeouts, latency, vote) + steps
     });
     let mut outcome = Simulation::<Node<G>, _, _>::new(read_config(&scenario.protocol_settings))
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(DocumentService, &scenario.clients, config.coordinators))
+        .with_clients(ServiceClient::all(
+            DocumentService,
+            &scenario.clients,
+            config.coordinators,
+        ))
         .with_monitor(ClusterMonitor::new(&config, hosts.clone()))
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
@@ -193,27 +250,44 @@ fn run_cluster<G: Consensus>(scenario: &Scenario, seed: Seed, watcher: &mut dyn 
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)
         .run(scenario, seed, watcher);
-    outcome.protocol_counters.splice(0..0, list_counters_of_accounts(&outcome));
+    outcome
+        .protocol_counters
+        .splice(0..0, list_counters_of_accounts(&outcome));
     outcome
 }
 
-/// Scripts read the lost writes and the outages under these names. Reads count too, because clients that wait for
-/// a read send no write.
+/// Scripts read the lost writes and the outages under these names. Reads count too, because clients
+/// that wait for a read send no write.
 fn list_counters_of_accounts(outcome: &Outcome) -> [(&'static str, u64); 3] {
     const LONG_OUTAGE: SimDuration = SimDuration::from_secs(2);
-    let mut long_outages: Vec<_> =
-        outcome.outage_periods.iter().filter(|one| one.duration >= LONG_OUTAGE).collect();
+    let mut long_outages: Vec<_> = outcome
+        .outage_periods
+        .iter()
+        .filter(|one| one.duration >= LONG_OUTAGE)
+        .collect();
     long_outages.sort_by_key(|outage| (outage.part, outage.start));
     long_outages.dedup_by(|later, earlier| {
         later.part == earlier.part && later.start < earlier.start + earlier.duration
     });
 
-    let summaries = outcome.outages.iter().flat_map(|account| [account.reads, account.writes]).flatten();
-    let longest = summaries.filter_map(|summary| summary.longest).max_by_key(|outage| outage.duration);
+    let summaries = outcome
+        .outages
+        .iter()
+        .flat_map(|account| [account.reads, account.writes])
+        .flatten();
+    let longest = summaries
+        .filter_map(|summary| summary.longest)
+        .max_by_key(|outage| outage.duration);
     [
-        ("acknowledged_writes_lost", outcome.losses.map_or(0, |losses| losses.lost)),
+        (
+            "acknowledged_writes_lost",
+            outcome.losses.map_or(0, |losses| losses.lost),
+        ),
         ("shard_outages", long_outages.len() as u64),
-        ("longest_shard_outage_ms", longest.map_or(0, |outage| outage.duration.as_ns() / 1_000_000)),
+        (
+            "longest_shard_outage_ms",
+            longest.map_or(0, |outage| outage.duration.as_ns() / 1_000_000),
+        ),
     ]
 }
 

@@ -21,20 +21,37 @@ pub(super) struct Applier {
 
 impl Applier {
     pub(super) fn new(primary: ServerId) -> Self {
-        Applier { primary, poll: None, position: None }
+        Applier {
+            primary,
+            poll: None,
+            position: None,
+        }
     }
 
     /// Repeats an open request with its old number, so that a slow response still counts.
     pub(super) fn poll(&mut self, unused_number: u64, ctx: &mut Ctx) {
         let poll = *self.poll.get_or_insert(unused_number);
-        ctx.send(self.primary.node(), Message::TailLog { poll, after: self.position });
+        ctx.send(
+            self.primary.node(),
+            Message::TailLog {
+                poll,
+                after: self.position,
+            },
+        );
     }
 
     /// Returns true if the primary may have more changes.
-    pub(super) fn on_response(&mut self, message: Message, storage: &mut Storage, ctx: &mut Ctx) -> bool {
+    pub(super) fn on_response(
+        &mut self,
+        message: Message,
+        storage: &mut Storage,
+        ctx: &mut Ctx,
+    ) -> bool {
         let (end, has_more) = match message {
             Message::LogTail { poll, end, changes } if self.poll == Some(poll) => {
-                changes.iter().for_each(|(shard, change)| storage.apply(*shard, change, ctx));
+                changes
+                    .iter()
+                    .for_each(|(shard, change)| storage.apply(*shard, change, ctx));
                 (end, changes.len() == CHUNK)
             }
             Message::ServerCopy { poll, end, shards } if self.poll == Some(poll) => {
@@ -44,7 +61,11 @@ impl Applier {
             _ => return false,
         };
         (self.poll, self.position) = (None, Some(end));
-        ctx.observe(Event::CaughtUp { server: self.primary, position: end, digest: storage.digest() });
+        ctx.observe(Event::CaughtUp {
+            server: self.primary,
+            position: end,
+            digest: storage.digest(),
+        });
         has_more
     }
 }
@@ -58,12 +79,26 @@ pub(super) fn answer_poll(
     ctx: &mut Ctx,
 ) -> Message {
     let end = storage.log_end();
-    ctx.observe(Event::Logged { position: end, digest: storage.digest() });
+    ctx.observe(Event::Logged {
+        position: end,
+        digest: storage.digest(),
+    });
     let Some((after, log)) = after.and_then(|after| Some((after, storage.read_log(after)?))) else {
-        return Message::ServerCopy { poll, end, shards: storage.shards().to_vec() };
+        return Message::ServerCopy {
+            poll,
+            end,
+            shards: storage.shards().to_vec(),
+        };
     };
     let changes: Vec<_> = log.take(CHUNK).cloned().collect();
-    let end_of_chunk = LogPosition { index: after.index + changes.len() as u64, ..after };
-    let end = if config.has_bug(Bug::SecondarySkipsChanges) { end } else { end_of_chunk };
+    let end_of_chunk = LogPosition {
+        index: after.index + changes.len() as u64,
+        ..after
+    };
+    let end = if config.has_bug(Bug::SecondarySkipsChanges) {
+        end
+    } else {
+        end_of_chunk
+    };
     Message::LogTail { poll, end, changes }
 }

@@ -33,7 +33,10 @@ pub(crate) struct Document {
 
 impl fmt::Debug for Document {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Document").field("value", &self.value).field("revision", &self.revision).finish()
+        f.debug_struct("Document")
+            .field("value", &self.value)
+            .field("revision", &self.revision)
+            .finish()
     }
 }
 
@@ -45,7 +48,8 @@ pub(crate) struct ShardData {
     pub(super) documents: Documents,
     /// The latest write of each origin, so that a retry has no second effect.
     pub(super) answers: BTreeMap<Origin, (RequestId, Answer)>,
-    /// The leader's version of the Plan when it sent this copy. An older Plan must not delete the copy.
+    /// The leader's version of the Plan when it sent this copy. An older Plan must not delete the
+    /// copy.
     pub(super) plan_version: u64,
 }
 
@@ -60,8 +64,15 @@ pub(crate) struct Change {
 /// A failed sync can leave a gap in the journal, which the `number` of the next record reveals.
 #[derive(Clone, Hash, Debug)]
 pub(crate) enum Record {
-    Change { number: u64, shard: ShardId, change: Arc<Change> },
-    Checkpoint { number: u64, shards: Vec<Option<Arc<ShardData>>> },
+    Change {
+        number: u64,
+        shard: ShardId,
+        change: Arc<Change>,
+    },
+    Checkpoint {
+        number: u64,
+        shards: Vec<Option<Arc<ShardData>>>,
+    },
 }
 
 payload_sizes! { Record:
@@ -109,12 +120,20 @@ impl ShardData {
 
     fn apply(&mut self, change: &Change) {
         self.documents.extend(change.documents.iter().cloned());
-        self.answers.insert(change.origin, (change.id, change.answer));
+        self.answers
+            .insert(change.origin, (change.id, change.answer));
     }
 
     pub(super) fn hash_buckets(&self) -> [u64; BUCKETS] {
         let mut hashes = [0u64; BUCKETS];
-        for (key, Document { revision: (epoch, tick), .. }) in &self.documents {
+        for (
+            key,
+            Document {
+                revision: (epoch, tick),
+                ..
+            },
+        ) in &self.documents
+        {
             let hash = &mut hashes[find_bucket(*key)];
             *hash = hash.wrapping_add(mix_bits(mix_bits(mix_bits(u64::from(*key)) ^ epoch) ^ tick));
         }
@@ -124,16 +143,25 @@ impl ShardData {
     /// Returns the buckets that differ from `hashes` as a bit set, and their documents.
     pub(super) fn find_differences(&self, hashes: &[u64; BUCKETS]) -> (u64, ShardData) {
         let own = self.hash_buckets();
-        let buckets = (0..BUCKETS).filter(|i| own[*i] != hashes[*i]).fold(0, |set, i| set | 1 << i);
+        let buckets = (0..BUCKETS)
+            .filter(|i| own[*i] != hashes[*i])
+            .fold(0, |set, i| set | 1 << i);
         let mut differences = self.clone();
-        differences.documents.retain(|key, _| buckets >> find_bucket(*key) & 1 == 1);
+        differences
+            .documents
+            .retain(|key, _| buckets >> find_bucket(*key) & 1 == 1);
         (buckets, differences)
     }
 
     pub(super) fn merge_differences(&self, buckets: u64, differences: &ShardData) -> ShardData {
         let mut merged = differences.clone();
-        let unchanged = self.documents.iter().filter(|(key, _)| buckets >> find_bucket(**key) & 1 == 0);
-        merged.documents.extend(unchanged.map(|(key, document)| (*key, document.clone())));
+        let unchanged = self
+            .documents
+            .iter()
+            .filter(|(key, _)| buckets >> find_bucket(**key) & 1 == 0);
+        merged
+            .documents
+            .extend(unchanged.map(|(key, document)| (*key, document.clone())));
         merged
     }
 }
@@ -143,7 +171,8 @@ fn find_bucket(key: u32) -> usize {
 }
 
 impl Storage {
-    /// Returns `None` if a durable record is corrupted. The server then refuses to start, as RocksDB does.
+    /// Returns `None` if a durable record is corrupted. The server then refuses to start, as
+    /// RocksDB does.
     pub(super) fn recover(
         shards: u32,
         records: Vec<Result<Record, Damaged>>,
@@ -155,16 +184,24 @@ impl Storage {
             last_record: 0,
             last_checkpoint: 0,
             log: log.map(|_| VecDeque::new()),
-            log_end: LogPosition { log: (log.unwrap_or(0), 0), index: 0 },
+            log_end: LogPosition {
+                log: (log.unwrap_or(0), 0),
+                index: 0,
+            },
         };
         let mut has_gap = false;
         for record in records {
             match record {
                 Ok(Record::Checkpoint { number, shards }) => {
-                    (storage.shards, storage.last_record, storage.last_checkpoint) = (shards, number, number);
+                    (storage.shards, storage.last_record, storage.last_checkpoint) =
+                        (shards, number, number);
                     has_gap = false;
                 }
-                Ok(Record::Change { number, shard, change }) => {
+                Ok(Record::Change {
+                    number,
+                    shard,
+                    change,
+                }) => {
                     has_gap |= number != storage.last_record + 1;
                     storage.last_record = number;
                     if let Some(data) = storage.shards[shard].as_mut().filter(|_| !has_gap) {
@@ -198,12 +235,29 @@ impl Storage {
     }
 
     pub(super) fn apply(&mut self, shard: ShardId, change: &Arc<Change>, ctx: &mut Ctx) {
-        let data = self.shards[shard].as_mut().expect("a server receives changes only after a full copy");
+        let data = self.shards[shard]
+            .as_mut()
+            .expect("a server receives changes only after a full copy");
         Arc::make_mut(data).apply(change);
         self.last_record += 1;
-        ctx.persist(Record::Change { number: self.last_record, shard, change: change.clone() });
-        for &(key, Document { value, revision, .. }) in &change.documents {
-            ctx.observe(Event::Stored { shard, key, value, revision });
+        ctx.persist(Record::Change {
+            number: self.last_record,
+            shard,
+            change: change.clone(),
+        });
+        for &(
+            key,
+            Document {
+                value, revision, ..
+            },
+        ) in &change.documents
+        {
+            ctx.observe(Event::Stored {
+                shard,
+                key,
+                value,
+                revision,
+            });
         }
         if let Some(log) = &mut self.log {
             log.push_back((shard, change.clone()));
@@ -217,11 +271,18 @@ impl Storage {
 
     /// Replaces or removes whole shards in one atomic write.
     pub(super) fn replace(&mut self, shards: &[(ShardId, Option<Arc<ShardData>>)], ctx: &mut Ctx) {
-        shards.iter().for_each(|(shard, data)| self.shards[*shard].clone_from(data));
+        shards
+            .iter()
+            .for_each(|(shard, data)| self.shards[*shard].clone_from(data));
         self.write_checkpoint(ctx);
-        shards.iter().for_each(|(shard, _)| self.report_content(*shard, ctx));
+        shards
+            .iter()
+            .for_each(|(shard, _)| self.report_content(*shard, ctx));
         self.log.iter_mut().for_each(VecDeque::clear);
-        self.log_end = LogPosition { log: (self.log_end.log.0, self.last_record), index: 0 };
+        self.log_end = LogPosition {
+            log: (self.log_end.log.0, self.last_record),
+            index: 0,
+        };
     }
 
     pub(super) fn log_end(&self) -> LogPosition {
@@ -233,24 +294,36 @@ impl Storage {
         &self,
         position: LogPosition,
     ) -> Option<impl Iterator<Item = &(ShardId, Arc<Change>)>> {
-        let log = self.log.as_ref().filter(|_| position.log == self.log_end.log)?;
+        let log = self
+            .log
+            .as_ref()
+            .filter(|_| position.log == self.log_end.log)?;
         let missing = self.log_end.index.checked_sub(position.index)?;
         Some(log.range(log.len().checked_sub(missing as usize)?..))
     }
 
     pub(super) fn digest(&self) -> u64 {
-        self.shards.iter().flatten().flat_map(|data| data.hash_buckets()).fold(0, u64::wrapping_add)
+        self.shards
+            .iter()
+            .flatten()
+            .flat_map(|data| data.hash_buckets())
+            .fold(0, u64::wrapping_add)
     }
 
     fn write_checkpoint(&mut self, ctx: &mut Ctx) {
         self.last_record += 1;
         self.last_checkpoint = self.last_record;
-        ctx.compact(vec![Record::Checkpoint { number: self.last_record, shards: self.shards.clone() }]);
+        ctx.compact(vec![Record::Checkpoint {
+            number: self.last_record,
+            shards: self.shards.clone(),
+        }]);
     }
 
     fn report_content(&self, shard: ShardId, ctx: &mut Ctx) {
         let documents = self.get(shard).into_iter().flat_map(|data| &data.documents);
-        let revisions = documents.map(|(key, document)| (*key, document.revision)).collect();
+        let revisions = documents
+            .map(|(key, document)| (*key, document.revision))
+            .collect();
         ctx.observe(Event::Loaded { shard, revisions });
     }
 }
@@ -261,9 +334,19 @@ mod tests {
 
     fn create_shard(documents: impl Iterator<Item = (u32, u64)>) -> ShardData {
         let create = |(key, tick)| {
-            (key, Document { value: Some(tick as i64), revision: (1, tick), ..Document::default() })
+            (
+                key,
+                Document {
+                    value: Some(tick as i64),
+                    revision: (1, tick),
+                    ..Document::default()
+                },
+            )
         };
-        ShardData { documents: documents.map(create).collect(), ..ShardData::default() }
+        ShardData {
+            documents: documents.map(create).collect(),
+            ..ShardData::default()
+        }
     }
 
     #[test]
@@ -272,7 +355,14 @@ mod tests {
         // The follower lacks a write, and has a write that the leader never stored.
         let follower = create_shard((0..1_000).map(|key| (key, 1)).chain([(5_000, 3)]));
         let (buckets, differences) = leader.find_differences(&follower.hash_buckets());
-        assert!((1..60).contains(&differences.documents.len()), "{}", differences.documents.len());
-        assert_eq!(follower.merge_differences(buckets, &differences).documents, leader.documents);
+        assert!(
+            (1..60).contains(&differences.documents.len()),
+            "{}",
+            differences.documents.len()
+        );
+        assert_eq!(
+            follower.merge_differences(buckets, &differences).documents,
+            leader.documents
+        );
     }
 }

@@ -1,8 +1,8 @@
 //! The replicated data of the Agency, and the transactions that change it.
 //!
-//! The Plan says which servers should store a shard. Current says which servers do. The supervision writes
-//! the Plan, and shard leaders write Current. Each side has the other's entry as a precondition, so a failover
-//! and the removal of its target from Current cannot both succeed.
+//! The Plan says which servers should store a shard. Current says which servers do. The supervision
+//! writes the Plan, and shard leaders write Current. Each side has the other's entry as a
+//! precondition, so a failover and the removal of its target from Current cannot both succeed.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -82,8 +82,8 @@ pub(crate) struct Current {
     pub(super) reboot_id: u64,
     /// The leader, and the followers that receive every write.
     pub(super) in_sync: ServerSet,
-    /// The failover candidates have every acknowledged write. They differ from `in_sync` only while fewer
-    /// servers than the write concern are in sync, when the shard acknowledges no writes.
+    /// The failover candidates have every acknowledged write. They differ from `in_sync` only while
+    /// fewer servers than the write concern are in sync, when the shard acknowledges no writes.
     pub(super) candidates: ServerSet,
     pub(super) has_resigned: bool,
 }
@@ -148,8 +148,12 @@ impl Transaction {
 
     /// Adds a change of the Plan that fails if the Plan or Current of `shard` differs from `state`.
     pub(super) fn set_plan(self, state: &AgencyState, shard: ShardId, plan: Plan) -> Self {
-        let plan = Plan { version: state.plans[shard].version + 1, ..plan };
-        self.set(state, Entry::Plan(shard, plan)).require(Entry::Current(shard, state.currents[shard]))
+        let plan = Plan {
+            version: state.plans[shard].version + 1,
+            ..plan
+        };
+        self.set(state, Entry::Plan(shard, plan))
+            .require(Entry::Current(shard, state.currents[shard]))
     }
 }
 
@@ -161,7 +165,13 @@ impl Payload for Transaction {
 
 impl Plan {
     pub(super) fn with_leader(self, leader: ServerId) -> Plan {
-        Plan { term: self.term + 1, leader, servers: self.servers.with(leader), is_resigning: false, ..self }
+        Plan {
+            term: self.term + 1,
+            leader,
+            servers: self.servers.with(leader),
+            is_resigning: false,
+            ..self
+        }
     }
 
     pub(super) fn is_led_by(&self, server: ServerId) -> bool {
@@ -180,16 +190,26 @@ impl AgencyState {
                 Role::Secondary => Mode::Spare,
                 _ => Mode::Active,
             };
-            ServerRecord { mode, ..ServerRecord::default() }
+            ServerRecord {
+                mode,
+                ..ServerRecord::default()
+            }
         };
         let (dbservers, coordinators) = (config.active_dbservers, config.active_coordinators);
         AgencyState {
             revision: 0,
-            target: Target { dbservers, coordinators, ..Target::default() },
+            target: Target {
+                dbservers,
+                coordinators,
+                ..Target::default()
+            },
             plans: vec![Plan::default(); config.shards as usize],
             currents: vec![Current::default(); config.shards as usize],
             current_revisions: vec![0; config.shards as usize],
-            servers: (0..config.nodes()).map(ServerId).map(create_record).collect(),
+            servers: (0..config.nodes())
+                .map(ServerId)
+                .map(create_record)
+                .collect(),
             health: vec![Health::Bad; config.nodes() as usize],
             reboot_ids: vec![0; config.nodes() as usize],
             commands: vec![0; config.nodes() as usize],
@@ -215,11 +235,20 @@ impl AgencyState {
     }
 
     pub(super) fn count_shards(&self, server: ServerId) -> usize {
-        self.plans.iter().filter(|plan| plan.servers.contains(server)).count()
+        self.plans
+            .iter()
+            .filter(|plan| plan.servers.contains(server))
+            .count()
     }
 
     pub(super) fn create_mode_entry(&self, server: ServerId, mode: Mode) -> Entry {
-        Entry::Server(server, ServerRecord { mode, ..self.servers[server.index()] })
+        Entry::Server(
+            server,
+            ServerRecord {
+                mode,
+                ..self.servers[server.index()]
+            },
+        )
     }
 
     /// Returns the stored entry with the key of `entry`.
@@ -236,7 +265,10 @@ impl AgencyState {
     }
 
     pub(super) fn meets_preconditions(&self, transaction: &Transaction) -> bool {
-        transaction.preconditions.iter().all(|entry| self.look_up(*entry) == *entry)
+        transaction
+            .preconditions
+            .iter()
+            .all(|entry| self.look_up(*entry) == *entry)
     }
 
     fn write(&mut self, entry: Entry) {
@@ -261,7 +293,9 @@ impl AgencyState {
 /// The revision determines the state. Traces show the transaction of each revision once.
 impl fmt::Debug for AgencyState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Agency").field("revision", &self.revision).finish()
+        f.debug_struct("Agency")
+            .field("revision", &self.revision)
+            .finish()
     }
 }
 
@@ -275,7 +309,8 @@ impl Hash for AgencyState {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct AgencyStore {
     pub(super) state: Arc<AgencyState>,
-    /// Successful transactions that the agent has not reported yet, each with its result. Not replicated.
+    /// Successful transactions that the agent has not reported yet, each with its result. Not
+    /// replicated.
     pub(super) unreported: Vec<(Arc<Transaction>, Arc<AgencyState>)>,
 }
 
@@ -292,8 +327,12 @@ impl StateMachine for AgencyStore {
         if self.state.meets_preconditions(transaction) {
             let state = Arc::make_mut(&mut self.state);
             state.revision += 1;
-            transaction.updates.iter().for_each(|entry| state.write(*entry));
-            self.unreported.push((Arc::new(transaction.clone()), self.state.clone()));
+            transaction
+                .updates
+                .iter()
+                .for_each(|entry| state.write(*entry));
+            self.unreported
+                .push((Arc::new(transaction.clone()), self.state.clone()));
         }
         None
     }
@@ -311,7 +350,10 @@ impl StateMachine for AgencyStore {
     }
 
     fn create_snapshot(&self) -> Self {
-        AgencyStore { state: self.state.clone(), unreported: Vec::new() }
+        AgencyStore {
+            state: self.state.clone(),
+            unreported: Vec::new(),
+        }
     }
 }
 
@@ -323,16 +365,35 @@ mod tests {
     #[test]
     fn failover_and_follower_drop_exclude_each_other() {
         let state = AgencyState::new(&Config::from_settings(&Settings::default(), &[]));
-        let failover = Transaction::default().set_plan(&state, 0, state.plans[0].with_leader(ServerId(6)));
+        let failover =
+            Transaction::default().set_plan(&state, 0, state.plans[0].with_leader(ServerId(6)));
         let drop = Transaction::default()
-            .set(&state, Entry::Current(0, Current { version: 1, ..state.currents[0] }))
+            .set(
+                &state,
+                Entry::Current(
+                    0,
+                    Current {
+                        version: 1,
+                        ..state.currents[0]
+                    },
+                ),
+            )
             .require(Entry::Plan(0, state.plans[0]));
         for (order, versions) in [([&failover, &drop], (1, 0)), ([&drop, &failover], (0, 1))] {
-            let mut store = AgencyStore { state: Arc::new(state.clone()), unreported: Vec::new() };
+            let mut store = AgencyStore {
+                state: Arc::new(state.clone()),
+                unreported: Vec::new(),
+            };
             for transaction in order.repeat(2) {
                 store.apply(transaction);
             }
-            assert_eq!((store.state.plans[0].version, store.state.currents[0].version), versions);
+            assert_eq!(
+                (
+                    store.state.plans[0].version,
+                    store.state.currents[0].version
+                ),
+                versions
+            );
             assert_eq!(store.state.revision, 1, "a duplicated transaction fails");
         }
     }

@@ -1,4 +1,5 @@
-//! The server process on a node. With a scheduler, the process runs only after the scheduler has launched it.
+//! The server process on a node. With a scheduler, the process runs only after the scheduler has
+//! launched it.
 
 use super::admin::Admin;
 use super::agency_cache::AgencyCache;
@@ -32,8 +33,8 @@ pub(crate) struct Task {
     pub(super) state: TaskState,
     operator: Box<Operator>,
     release: u32,
-    /// The bits from 44 count the incarnations of the node, and the bits from 24 its launches. The task uses
-    /// the lower bits for numbers that must not repeat.
+    /// The bits from 44 count the incarnations of the node, and the bits from 24 its launches. The
+    /// task uses the lower bits for numbers that must not repeat.
     reboot_id: u64,
 }
 
@@ -70,18 +71,32 @@ impl Process for Task {
     type Timer = Timer;
 
     fn start(cluster: &ClusterConfig, mut boot: Boot<Record>, ctx: &mut Ctx) -> Self {
-        let (config, id, reboot_id) = (&cluster.config, ServerId(ctx.id().0), (boot.incarnation + 1) << 44);
+        let (config, id, reboot_id) = (
+            &cluster.config,
+            ServerId(ctx.id().0),
+            (boot.incarnation + 1) << 44,
+        );
         let mut state = TaskState::Stopped(None);
         if config.data_servers().contains(id) {
             if boot.kind == BootKind::Replacement {
                 ctx.observe(Event::LostDisk);
             }
             let log = (config.secondaries > 0).then_some(reboot_id);
-            let storage = Storage::recover(config.shards, boot.take(JournalId::default()), log, ctx);
-            state = storage.map_or(TaskState::Broken, |storage| TaskState::Stopped(Some(storage)));
+            let storage =
+                Storage::recover(config.shards, boot.take(JournalId::default()), log, ctx);
+            state = storage.map_or(TaskState::Broken, |storage| {
+                TaskState::Stopped(Some(storage))
+            });
         }
         let operator = Box::new(Operator::new(config, id, reboot_id));
-        let mut task = Task { cluster: cluster.clone(), id, state, operator, release: 0, reboot_id };
+        let mut task = Task {
+            cluster: cluster.clone(),
+            id,
+            state,
+            operator,
+            release: 0,
+            reboot_id,
+        };
         if config.scheduler().is_none_or(|scheduler| scheduler == id) {
             task.launch(0, ctx);
         } else {
@@ -100,7 +115,9 @@ impl Process for Task {
             (_, Message::CommandResult { number, result }) => {
                 self.operator.on_command_result(number, result, ctx);
             }
-            (_, Message::ToolResponse { id, result }) => self.operator.on_shard_result(id, result, ctx),
+            (_, Message::ToolResponse { id, result }) => {
+                self.operator.on_shard_result(id, result, ctx)
+            }
             (TaskState::Coordinator(coordinator), message) => coordinator.on_message(message, ctx),
             (TaskState::Agent(agent), message) => agent.on_message(from, message, ctx),
             (TaskState::DbServer(server), message) => server.on_message(from, message, ctx),
@@ -113,7 +130,9 @@ impl Process for Task {
         match (&mut self.state, timer) {
             (_, Timer::Heartbeat) => self.send_heartbeats(ctx),
             (_, Timer::ResendCommand) => self.operator.on_resend_timer(ctx),
-            (TaskState::Coordinator(coordinator), Timer::Retry(origin)) => coordinator.forward(origin, ctx),
+            (TaskState::Coordinator(coordinator), Timer::Retry(origin)) => {
+                coordinator.forward(origin, ctx)
+            }
             (TaskState::Agent(agent), Timer::Supervise) => agent.supervise(ctx),
             (TaskState::DbServer(server), Timer::Resend) => server.on_resend_timer(ctx),
             (TaskState::DbServer(server), Timer::Poll) => server.poll_primary(ctx),
@@ -122,9 +141,17 @@ impl Process for Task {
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, Request(operation): Request, ctx: &mut Ctx) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        Request(operation): Request,
+        ctx: &mut Ctx,
+    ) {
         match &mut self.state {
-            TaskState::Coordinator(coordinator) => coordinator.on_request(client, id, operation, ctx),
+            TaskState::Coordinator(coordinator) => {
+                coordinator.on_request(client, id, operation, ctx)
+            }
             _ => ctx.reply(client, id, Response::Unavailable),
         }
     }
@@ -132,10 +159,21 @@ impl Process for Task {
     fn on_admin(&mut self, command: Admin, ctx: &mut Ctx) {
         ctx.observe(Event::Commanded { command });
         // Swarm testing sends every command, whatever the settings.
-        if command.explain_missing_effect(&self.cluster.config).is_some() {
-            report_result(command, Err("the settings of the cluster do not allow the command"), ctx);
+        if command
+            .explain_missing_effect(&self.cluster.config)
+            .is_some()
+        {
+            report_result(
+                command,
+                Err("the settings of the cluster do not allow the command"),
+                ctx,
+            );
         } else if command == Admin::KillTask {
-            let result = if self.stop(ctx) { Ok(()) } else { Err("no task runs on this node") };
+            let result = if self.stop(ctx) {
+                Ok(())
+            } else {
+                Err("no task runs on this node")
+            };
             report_result(command, result, ctx);
         } else {
             self.operator.submit(command, ctx);
@@ -152,10 +190,15 @@ impl Process for Task {
 
 impl Task {
     fn launch(&mut self, release: u32, ctx: &mut Ctx) {
-        let TaskState::Stopped(storage) = &mut self.state else { return };
+        let TaskState::Stopped(storage) = &mut self.state else {
+            return;
+        };
         (self.release, self.reboot_id) = (release, self.reboot_id + (1 << 24));
         let config = &self.cluster.config;
-        let (role, cache) = (config.role_of(self.id), AgencyCache::new(config, self.id, self.reboot_id));
+        let (role, cache) = (
+            config.role_of(self.id),
+            AgencyCache::new(config, self.id, self.reboot_id),
+        );
         self.state = match (role, storage.take()) {
             (_, Some(storage)) => {
                 TaskState::DbServer(Box::new(DbServer::start(cache, storage, release, ctx)))
@@ -164,7 +207,11 @@ impl Task {
                 TaskState::Coordinator(Box::new(Coordinator::new(cache, &self.cluster)))
             }
             (Role::Agent, _) => TaskState::Agent(Box::new(Agent::new(&self.cluster))),
-            _ => TaskState::Scheduler(Box::new(Scheduler::start(cache, self.cluster.hosts.clone(), ctx))),
+            _ => TaskState::Scheduler(Box::new(Scheduler::start(
+                cache,
+                self.cluster.hosts.clone(),
+                ctx,
+            ))),
         };
         if config.schedulers > 0 && role != Role::Scheduler {
             ctx.observe(Event::Launched { role, release });
@@ -191,14 +238,20 @@ impl Task {
             TaskState::Broken => return,
             TaskState::Agent(_) if config.schedulers == 0 => return,
             TaskState::Coordinator(coordinator) => coordinator.cache.send_heartbeat(0, ctx),
-            TaskState::DbServer(server) => server.cache.send_heartbeat(server.list_lost_shards(), ctx),
+            TaskState::DbServer(server) => {
+                server.cache.send_heartbeat(server.list_lost_shards(), ctx)
+            }
             TaskState::Scheduler(scheduler) => scheduler.cache.send_heartbeat(0, ctx),
             TaskState::Agent(_) | TaskState::Stopped(_) => {}
         }
         if let Some(scheduler) = config.scheduler().filter(|scheduler| *scheduler != self.id) {
             let is_running = !matches!(self.state, TaskState::Stopped(_));
             let stored_shards = self.storage().map_or(0, Storage::list_stored_shards);
-            let status = Message::TaskStatus { is_running, stored_shards, release: self.release };
+            let status = Message::TaskStatus {
+                is_running,
+                stored_shards,
+                release: self.release,
+            };
             ctx.send_now(scheduler.node(), status);
         }
         ctx.set_timer(Timer::Heartbeat, config.heartbeat_interval);

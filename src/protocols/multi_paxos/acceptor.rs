@@ -1,9 +1,12 @@
-//! Promises and accepted commands are durable before the acceptor responds (*Paxos Made Simple*, §2.5).
+//! Promises and accepted commands are durable before the acceptor responds (*Paxos Made Simple*,
+//! §2.5).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::{Bug, Command, DiskRecord, Message, MessageOf, MultiPaxos, Proposal, ReadMode, Role, Slot};
+use super::{
+    Bug, Command, DiskRecord, Message, MessageOf, MultiPaxos, Proposal, ReadMode, Role, Slot,
+};
 use crate::base::NodeId;
 use crate::monitor::SlotEvent;
 use crate::process::Context;
@@ -11,13 +14,31 @@ use crate::protocols::moments;
 use crate::replication::{Ballot, KvCommand, StateMachine};
 
 impl<M: StateMachine> MultiPaxos<M> {
-    pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, chosen: Slot, ctx: &mut Context<Self>) {
+    pub(super) fn on_prepare(
+        &mut self,
+        from: NodeId,
+        ballot: Ballot,
+        chosen: Slot,
+        ctx: &mut Context<Self>,
+    ) {
         if ballot < self.promised {
-            return ctx.send(from, Message::Nack { promised: self.promised });
+            return ctx.send(
+                from,
+                Message::Nack {
+                    promised: self.promised,
+                },
+            );
         }
         // A removed node learns from the chosen commands that it is no longer a member.
         if chosen < self.applied && !self.membership.all_members().contains(from) {
-            return self.on_fetch_request(from, &Message::Fetch { chosen, arrived: None }, ctx);
+            return self.on_fetch_request(
+                from,
+                &Message::Fetch {
+                    chosen,
+                    arrived: None,
+                },
+                ctx,
+            );
         }
         if ballot > self.promised && self.has_granted_lease(ctx) {
             return;
@@ -27,14 +48,26 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.become_follower(None, ctx);
         }
         self.arm_election_timer(ctx);
-        let accepted: Arc<[Proposal<M::Command>]> =
-            self.log.proposals_after_slot(chosen.max(self.applied)).collect();
-        ctx.send(from, Message::Promise { ballot, chosen: self.applied, accepted });
+        let accepted: Arc<[Proposal<M::Command>]> = self
+            .log
+            .proposals_after_slot(chosen.max(self.applied))
+            .collect();
+        ctx.send(
+            from,
+            Message::Promise {
+                ballot,
+                chosen: self.applied,
+                accepted,
+            },
+        );
         ctx.report_moment(&moments::VOTED, Some(from));
     }
 
     pub(super) fn promise_ballot(&mut self, ballot: Ballot, ctx: &mut Context<Self>) {
-        assert!(ballot >= self.promised, "an acceptor never promises a ballot below its last promise");
+        assert!(
+            ballot >= self.promised,
+            "an acceptor never promises a ballot below its last promise"
+        );
         self.max_ballot = self.max_ballot.max(ballot);
         if ballot > self.promised {
             self.promised = ballot;
@@ -51,28 +84,66 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     #[inline]
-    pub(super) fn on_accept(&mut self, from: NodeId, message: &MessageOf<M>, ctx: &mut Context<Self>) {
-        let Message::Accept { ballot, first, ref commands, chosen, round } = *message else { return };
+    pub(super) fn on_accept(
+        &mut self,
+        from: NodeId,
+        message: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
+        let Message::Accept {
+            ballot,
+            first,
+            ref commands,
+            chosen,
+            round,
+        } = *message
+        else {
+            return;
+        };
         if ballot < self.promised && !self.has_planted_bug(Bug::AcceptsBelowPromise) {
-            return ctx.send(from, Message::Nack { promised: self.promised });
+            return ctx.send(
+                from,
+                Message::Nack {
+                    promised: self.promised,
+                },
+            );
         }
         self.follow_leader(from, ballot, ctx);
         let is_new = |(i, command): (usize, &Command<M::Command>)| {
             let slot = first.advance_by(i);
-            let accepted = self.log.command_in_slot(slot).filter(|_| slot > self.applied);
-            let is_second = accepted.as_ref().is_some_and(|(old, known)| *old == ballot && known != command);
+            let accepted = self
+                .log
+                .command_in_slot(slot)
+                .filter(|_| slot > self.applied);
+            let is_second = accepted
+                .as_ref()
+                .is_some_and(|(old, known)| *old == ballot && known != command);
             assert!(!is_second, "a ballot has at most one command for a slot");
             slot > self.applied && accepted.is_none_or(|(old, _)| old < ballot)
         };
         if let Some(skip) = commands.as_slice().iter().enumerate().position(is_new) {
-            let (first, commands, chosen) = (first.advance_by(skip), commands.skip(skip), self.applied);
+            let (first, commands, chosen) =
+                (first.advance_by(skip), commands.skip(skip), self.applied);
             self.store_accepted_commands(ballot, first, commands.as_slice());
-            ctx.persist(DiskRecord::Accept { ballot, first, commands, chosen });
+            ctx.persist(DiskRecord::Accept {
+                ballot,
+                first,
+                commands,
+                chosen,
+            });
             ctx.report_moment(&moments::STORED, Some(from));
         }
         self.emit_acceptance_events(message, ctx);
         let count = commands.len() as u32;
-        ctx.send(from, Message::Accepted { ballot, first, count, round });
+        ctx.send(
+            from,
+            Message::Accepted {
+                ballot,
+                first,
+                count,
+                round,
+            },
+        );
         self.learn_chosen_slots(chosen, ballot, ctx);
         if chosen > self.applied {
             self.schedule_slot_fetch(chosen, from, ctx);
@@ -110,11 +181,27 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn emit_acceptance_events(&self, accept: &MessageOf<M>, ctx: &mut Context<Self>) {
-        let Message::Accept { ballot, first, ref commands, .. } = *accept else { return };
-        let observed = if ctx.has_monitors() { commands.as_slice() } else { &[] };
+        let Message::Accept {
+            ballot,
+            first,
+            ref commands,
+            ..
+        } = *accept
+        else {
+            return;
+        };
+        let observed = if ctx.has_monitors() {
+            commands.as_slice()
+        } else {
+            &[]
+        };
         for (i, command) in observed.iter().enumerate() {
             let (slot, value) = (first.advance_by(i).0, command.digest());
-            ctx.observe(SlotEvent::Accepted { slot, ballot, value });
+            ctx.observe(SlotEvent::Accepted {
+                slot,
+                ballot,
+                value,
+            });
         }
     }
 }
@@ -129,7 +216,10 @@ pub struct SlotLog<C = KvCommand> {
 
 impl<C> Default for SlotLog<C> {
     fn default() -> Self {
-        Self { base: Slot(0), slots: VecDeque::new() }
+        Self {
+            base: Slot(0),
+            slots: VecDeque::new(),
+        }
     }
 }
 
@@ -140,12 +230,17 @@ impl<C: Clone> SlotLog<C> {
     }
 
     pub fn command_in_slot(&self, slot: Slot) -> Option<(Ballot, Command<C>)> {
-        self.slots.get(slot.position_after(self.base)?).cloned().flatten()
+        self.slots
+            .get(slot.position_after(self.base)?)
+            .cloned()
+            .flatten()
     }
 
     #[inline]
     pub fn store_command(&mut self, slot: Slot, ballot: Ballot, command: Command<C>) {
-        let Some(index) = slot.position_after(self.base) else { return };
+        let Some(index) = slot.position_after(self.base) else {
+            return;
+        };
         if index >= self.slots.len() {
             self.slots.resize(index + 1, None);
         }
@@ -156,16 +251,31 @@ impl<C: Clone> SlotLog<C> {
         let skip = slot.entries_since(self.base) as usize;
         let proposal = |(i, accepted): (usize, &Option<(Ballot, Command<C>)>)| {
             let (slot, (ballot, command)) = (self.base.advance_by(i + 1), accepted.clone()?);
-            Some(Proposal { slot, ballot, command })
+            Some(Proposal {
+                slot,
+                ballot,
+                command,
+            })
         };
-        self.slots.iter().enumerate().skip(skip).filter_map(proposal)
+        self.slots
+            .iter()
+            .enumerate()
+            .skip(skip)
+            .filter_map(proposal)
     }
 
     /// Returns at most `max` commands, and none after a gap in the log.
     pub fn commands_in_slots(&self, first: Slot, last: Slot, max: usize) -> Vec<Command<C>> {
-        let Some(at) = first.position_after(self.base).filter(|_| first <= last) else { return Vec::new() };
+        let Some(at) = first.position_after(self.base).filter(|_| first <= last) else {
+            return Vec::new();
+        };
         let count = max.min((last.0 - first.0 + 1) as usize);
-        self.slots.iter().skip(at).take(count).map_while(|slot| Some(slot.as_ref()?.1.clone())).collect()
+        self.slots
+            .iter()
+            .skip(at)
+            .take(count)
+            .map_while(|slot| Some(slot.as_ref()?.1.clone()))
+            .collect()
     }
 
     pub fn remove_slots_up_to(&mut self, slot: Slot) {
@@ -183,22 +293,30 @@ mod tests {
 
     fn create_log_with_slots(slots: &[u64]) -> SlotLog {
         let mut log = SlotLog::default();
-        slots
-            .iter()
-            .for_each(|slot| log.store_command(Slot(*slot), BALLOT, Command::Read { key: *slot as u32 }));
+        slots.iter().for_each(|slot| {
+            log.store_command(Slot(*slot), BALLOT, Command::Read { key: *slot as u32 })
+        });
         log
     }
 
     fn list_slots(log: &SlotLog, after: u64) -> Vec<u64> {
-        log.proposals_after_slot(Slot(after)).map(|proposal| proposal.slot.0).collect()
+        log.proposals_after_slot(Slot(after))
+            .map(|proposal| proposal.slot.0)
+            .collect()
     }
 
     #[test]
     fn log_can_have_gaps() {
         let log = create_log_with_slots(&[1, 2, 4]);
-        assert_eq!((log.command_in_slot(Slot(3)), list_slots(&log, 1)), (None, vec![2, 4]));
+        assert_eq!(
+            (log.command_in_slot(Slot(3)), list_slots(&log, 1)),
+            (None, vec![2, 4])
+        );
         let count = |first, last| log.commands_in_slots(Slot(first), Slot(last), 9).len();
-        assert_eq!((count(1, 9), count(4, 9), count(1, 1), count(2, 1)), (2, 1, 1, 0));
+        assert_eq!(
+            (count(1, 9), count(4, 9), count(1, 1), count(2, 1)),
+            (2, 1, 1, 0)
+        );
     }
 
     #[test]

@@ -2,7 +2,9 @@
 
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{self, Count, With, WithFaults, Word};
-use crate::base::keys::{Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, keys, settings};
+use crate::base::keys::{
+    Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, keys, settings,
+};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::protocols::planted_bugs::planted_bugs;
@@ -12,7 +14,10 @@ use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
 pub const SECTION: Section = Section {
     name: "multi-paxos",
     doc: "Settings of Multi-Paxos.",
-    keys: concat_slices![MultiPaxosConfig::KEYS, &[Key::moments(moments::MULTI_PAXOS)]],
+    keys: concat_slices![
+        MultiPaxosConfig::KEYS,
+        &[Key::moments(moments::MULTI_PAXOS)]
+    ],
 };
 
 const MEMBERS: KeyKind = KeyKind::count(1..=63, "nodes");
@@ -23,47 +28,52 @@ settings! {
     pub struct MultiPaxosConfig {
         /// Number of nodes.
         pub nodes: u32 => nodes;
-        /// Number of initial members, which are the first nodes of the cluster. The other nodes are spares
-        /// until an admin command adds them. By default, all nodes are members.
+        /// Number of initial members, which are the first nodes of the cluster. The other nodes are
+        /// spares until an admin command adds them. By default, all nodes are members.
         pub members: u32 = nodes, MEMBERS;
         /// Groups of members that form a quorum.
         pub quorums: QuorumSystem => QuorumSystem::from_settings(settings, members), QUORUM_SETTINGS;
         /// Minimum time without a leader before a node tries to become the leader.
         pub election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
-        /// Maximum time without a leader before a node tries to become the leader. Each election timeout is a
-        /// random time between `election_timeout_min` and `election_timeout_max`. Each failed attempt to
-        /// become the leader doubles the node's maximum timeout, up to eight times `election_timeout_max`.
+        /// Maximum time without a leader before a node tries to become the leader. Each election
+        /// timeout is a random time between `election_timeout_min` and `election_timeout_max`. Each
+        /// failed attempt to become the leader doubles the node's maximum timeout, up to eight
+        /// times `election_timeout_max`.
         pub election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
         /// Interval at which a leader sends heartbeats.
         pub heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Maximum number of commands that a leader proposes in one message.
         pub max_commands: usize = 64, KeyKind::count(1..=1_000_000, "commands");
-        /// Maximum number of proposal messages that a quorum has not accepted yet. If the limit is reached,
-        /// new commands wait, and the leader later sends up to `max_commands` commands in one message. By
-        /// default, there is no limit, and the leader sends each command immediately in its own message.
+        /// Maximum number of proposal messages that a quorum has not accepted yet. If the limit is
+        /// reached, new commands wait, and the leader later sends up to `max_commands` commands in
+        /// one message. By default, there is no limit, and the leader sends each command
+        /// immediately in its own message.
         pub max_in_flight_messages: Option<u32> = None, KeyKind::count(1..=1_000_000, "messages");
-        /// Number of slots after which a chosen membership change takes effect. A leader proposes commands
-        /// for at most `alpha` slots after the last chosen slot. If `alpha` exceeds 10,000, the members cannot
-        /// change.
+        /// Number of slots after which a chosen membership change takes effect. A leader proposes
+        /// commands for at most `alpha` slots after the last chosen slot. If `alpha` exceeds
+        /// 10,000, the members cannot change.
         pub alpha: u64 = 256, KeyKind::count(1..=1_000_000, "slots");
-        /// How nodes answer reads. With `confirm`, the leader answers a read after a quorum has confirmed
-        /// that no other node leads. With `slot`, a read occupies a slot of the log, like a write. With
-        /// `lease`, the leader answers reads without messages to other nodes during its lease. After a
-        /// message from the leader, an acceptor promises no ballot to other nodes until
-        /// `election_timeout_min` has passed. A lease requires clocks that drift by at most `drift_bound` and
-        /// are never stepped or stopped. With `stale`, any node answers from its own state, which may be
-        /// outdated. With `stale`, the default of `[check] levels` is `linearizable-writes`.
+        /// How nodes answer reads. With `confirm`, the leader answers a read after a quorum has
+        /// confirmed that no other node leads. With `slot`, a read occupies a slot of the log, like
+        /// a write. With `lease`, the leader answers reads without messages to other nodes during
+        /// its lease. After a message from the leader, an acceptor promises no ballot to other
+        /// nodes until `election_timeout_min` has passed. A lease requires clocks that drift by at
+        /// most `drift_bound` and are never stepped or stopped. With `stale`, any node answers from
+        /// its own state, which may be outdated. With `stale`, the default of `[check] levels` is
+        /// `linearizable-writes`.
         pub reads: ReadMode = "confirm";
         /// Maximum clock drift that leases tolerate.
         pub drift_bound_ppm as drift_bound: u32 = 10000, KeyKind::count(0..=500_000, "parts per million");
-        /// Number of slots between two snapshots of a node. After each snapshot, the node truncates its log.
+        /// Number of slots between two snapshots of a node. After each snapshot, the node truncates
+        /// its log.
         pub snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "slots");
-        /// Number of old slots that a node keeps in its log after each snapshot, for lagging replicas.
+        /// Number of old slots that a node keeps in its log after each snapshot, for lagging
+        /// replicas.
         pub snapshot_keep: u64 = 1000, KeyKind::count(0..=1_000_000_000, "slots");
         /// Maximum number of snapshot bytes in one message.
         pub snapshot_chunk: u32 = 65536, KeyKind::count(1..=1_000_000_000, "bytes");
-        /// Maximum number of open client sessions. If the limit is reached, a new session replaces the least
-        /// recently used session.
+        /// Maximum number of open client sessions. If the limit is reached, a new session replaces
+        /// the least recently used session.
         pub max_sessions: u32 = 4096, KeyKind::count(1..=1_000_000, "sessions");
         /// The enabled planted bugs.
         pub bugs: MultiPaxosBugs => MultiPaxosBugs::from_names(bugs);
@@ -72,17 +82,17 @@ settings! {
 }
 
 const QUORUM_SETTINGS: &[Key] = keys! {
-    /// Number of members that must promise a ballot before a node becomes the leader (Flexible Paxos). The
-    /// sum of `phase1_quorum` and `phase2_quorum` must exceed the number of members. If only one of the two
-    /// quorum sizes is set, the other is the smallest valid size. By default, both quorums are majorities. If
-    /// one of the quorum sizes is set, the members cannot change.
+    /// Number of members that must promise a ballot before a node becomes the leader (Flexible
+    /// Paxos). The sum of `phase1_quorum` and `phase2_quorum` must exceed the number of members. If
+    /// only one of the two quorum sizes is set, the other is the smallest valid size. By default,
+    /// both quorums are majorities. If one of the quorum sizes is set, the members cannot change.
     phase1_quorum = None, MEMBERS;
     /// Number of members that must accept a command before the command is chosen. The default of
     /// `phase2_quorum` depends on `phase1_quorum`.
     phase2_quorum = None, MEMBERS;
-    /// Number of rows in a grid of members. All rows of the grid have the same length. A phase 1 quorum is a
-    /// complete row of the grid, and a phase 2 quorum is a complete column. If `grid_rows` is set, the
-    /// members cannot change.
+    /// Number of rows in a grid of members. All rows of the grid have the same length. A phase 1
+    /// quorum is a complete row of the grid, and a phase 2 quorum is a complete column. If
+    /// `grid_rows` is set, the members cannot change.
     grid_rows = None, MEMBERS;
 };
 
@@ -92,7 +102,8 @@ choices! {
         Confirm = "confirm",
         /// A read occupies a slot of the log, like a write.
         Slot = "slot",
-        /// During its lease, the leader answers without other nodes (*Paxos Made Live*, 2007, §5.2).
+        /// During its lease, the leader answers without other nodes (*Paxos Made Live*, 2007,
+        /// §5.2).
         Lease = "lease",
         /// Any replica answers from its own state, which may be stale.
         Stale = "stale",
@@ -111,7 +122,8 @@ impl MultiPaxosConfig {
         MultiPaxosConfig::from_settings(&Settings::default(), nodes, &[])
     }
 
-    /// The members cannot change if the scenario sets quorum sizes or a grid for the initial members.
+    /// The members cannot change if the scenario sets quorum sizes or a grid for the initial
+    /// members.
     pub fn supports_member_changes(&self) -> bool {
         self.quorums == QuorumSystem::Majority
     }
@@ -122,7 +134,9 @@ impl MultiPaxosConfig {
 
     pub(super) fn max_unanswered_heartbeats(&self) -> u32 {
         let timeout = self.max_election_timeout_after_back_off().as_ns();
-        u32::try_from(timeout.div_ceil(self.heartbeat_interval.as_ns().max(1))).unwrap_or(u32::MAX).max(8)
+        u32::try_from(timeout.div_ceil(self.heartbeat_interval.as_ns().max(1)))
+            .unwrap_or(u32::MAX)
+            .max(8)
     }
 
     pub fn problems(&self) -> Vec<KeyProblem> {
@@ -132,7 +146,10 @@ impl MultiPaxosConfig {
             setting_problems::check_node_count(nodes, MultiPaxosConfig::MAX_NODES),
             setting_problems::check_node_count_of_role("members", members, nodes),
             self.check_quorum_sizes(),
-            KeyProblem::check_min_duration(("election_timeout_max", self.election_timeout_max), min),
+            KeyProblem::check_min_duration(
+                ("election_timeout_max", self.election_timeout_max),
+                min,
+            ),
             setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "acceptors"),
         ];
         problems.into_iter().flatten().collect()
@@ -143,11 +160,16 @@ impl MultiPaxosConfig {
         if let QuorumSystem::Sizes { phase1, phase2 } = self.quorums {
             let sizes = [("phase1_quorum", phase1), ("phase2_quorum", phase2)];
             if let Some((key, size)) = sizes.into_iter().find(|(_, size)| *size > members) {
-                let message = format!("a quorum of {size} exceeds the number of members, {members}");
+                let message =
+                    format!("a quorum of {size} exceeds the number of members, {members}");
                 return Some(KeyProblem::new(key, message).conflicting_with("members"));
             }
         }
-        let key = if let QuorumSystem::Grid { .. } = self.quorums { "grid_rows" } else { "phase1_quorum" };
+        let key = if let QuorumSystem::Grid { .. } = self.quorums {
+            "grid_rows"
+        } else {
+            "phase1_quorum"
+        };
         let flaw = self.quorums.find_quorum_size_problem(members as usize)?;
         Some(KeyProblem::new(key, flaw).conflicting_with("members"))
     }
@@ -165,12 +187,21 @@ impl MultiPaxosConfig {
 
 /// Lease reads rely on clocks, so a swarm does not combine them with stepped or stopped clocks.
 pub const VARIATIONS: &[Variation] = &[
-    Variation::new("election_timeout_min", &[ms(250), WIDE_TIMEOUTS, SIMILAR_TIMEOUTS]),
+    Variation::new(
+        "election_timeout_min",
+        &[ms(250), WIDE_TIMEOUTS, SIMILAR_TIMEOUTS],
+    ),
     Variation::new("alpha", &[Count(1), Count(4), Count(16)]),
     Variation::new("max_commands", &[Count(1), Count(4)]),
     Variation::new("reads", &[Word("slot")]),
-    Variation { unless: &["step_clock", "stop_clock"], ..Variation::new("reads", &[LEASE_READS]) },
-    Variation { requiring_faults: &["drift_clock"], ..Variation::new("drift_bound", &[Count(500_000)]) },
+    Variation {
+        unless: &["step_clock", "stop_clock"],
+        ..Variation::new("reads", &[LEASE_READS])
+    },
+    Variation {
+        requiring_faults: &["drift_clock"],
+        ..Variation::new("drift_bound", &[Count(500_000)])
+    },
     Variation::new("snapshot_after", &[Count(20), Count(100), Count(500)]),
     Variation::new("snapshot_keep", &[Count(0), Count(10)]),
     Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
@@ -178,46 +209,49 @@ pub const VARIATIONS: &[Variation] = &[
 ];
 
 /// A lease matters only if the leader loses its followers without noticing.
-const LEASE_READS: VariedValue = WithFaults(&Word("lease"), &["drift_clock", "slow_link", "partition"]);
+const LEASE_READS: VariedValue =
+    WithFaults(&Word("lease"), &["drift_clock", "slow_link", "partition"]);
 
 const WIDE_TIMEOUTS: VariedValue = With(&ms(200), &[("election_timeout_max", ms(600))]);
 const SIMILAR_TIMEOUTS: VariedValue = With(&ms(150), &[("election_timeout_max", ms(170))]);
 
 planted_bugs! {
     MultiPaxosBugs {
-        /// An acceptor does not persist its promises. After a restart, the acceptor can accept ballots that
-        /// it had promised to reject.
+        /// An acceptor does not persist its promises. After a restart, the acceptor can accept
+        /// ballots that it had promised to reject.
         PromiseNotPersisted = "multi-paxos/promise-not-persisted",
         /// An acceptor accepts values even in ballots below its promise.
         AcceptsBelowPromise = "multi-paxos/accepts-below-promise",
-        /// For each slot, a new leader proposes the first accepted value that it receives, instead of the
-        /// value with the highest ballot.
+        /// For each slot, a new leader proposes the first accepted value that it receives, instead
+        /// of the value with the highest ballot.
         AdoptsFirstValue = "multi-paxos/adopts-first-value",
-        /// A candidate reuses the ballot of its previous attempt, unless the candidate has promised a later
-        /// ballot.
+        /// A candidate reuses the ballot of its previous attempt, unless the candidate has promised
+        /// a later ballot.
         ReusesBallots = "multi-paxos/reuses-ballots",
         /// A leader also counts acceptances from its earlier ballots.
         MixesBallots = "multi-paxos/mixes-ballots",
-        /// A new leader does not fill the empty slots between the commands of earlier leaders. Replicas never
-        /// apply the commands after an empty slot.
+        /// A new leader does not fill the empty slots between the commands of earlier leaders.
+        /// Replicas never apply the commands after an empty slot.
         LeavesGaps = "multi-paxos/leaves-gaps",
         /// A replica applies later commands although it still lacks the command of an earlier slot.
         AppliesPastGaps = "multi-paxos/applies-past-gaps",
-        /// Phase 1 quorums have one member too few, so some phase 1 and phase 2 quorums do not intersect.
+        /// Phase 1 quorums have one member too few, so some phase 1 and phase 2 quorums do not
+        /// intersect.
         QuorumsDoNotMeet = "multi-paxos/quorums-do-not-meet",
         /// A node that lost its disk still votes, although its promises are lost.
         Amnesia = "multi-paxos/amnesia",
-        /// A membership change takes effect in the next slot instead of `alpha` slots later. The leader may
-        /// already have proposed commands for the next slots to the old members.
+        /// A membership change takes effect in the next slot instead of `alpha` slots later. The
+        /// leader may already have proposed commands for the next slots to the old members.
         ConfiguresAtOnce = "multi-paxos/configures-at-once",
         /// If a command is chosen for two slots, the replicas apply the command twice.
         RepeatsCommands = "multi-paxos/repeats-commands",
         /// A leader answers reads without confirming that it still leads.
         ReadsUnconfirmed = "multi-paxos/reads-unconfirmed",
-        /// A leader does not shorten its lease by `drift_bound`. If clocks drift, another leader can be
-        /// elected before the lease expires.
+        /// A leader does not shorten its lease by `drift_bound`. If clocks drift, another leader
+        /// can be elected before the lease expires.
         LeaseIgnoresDrift = "multi-paxos/lease-ignores-drift",
-        /// A replica that installs a snapshot also discards the values that it accepted for later slots.
+        /// A replica that installs a snapshot also discards the values that it accepted for later
+        /// slots.
         SnapshotDropsAccepted = "multi-paxos/snapshot-drops-accepted",
         /// A restarting node skips unreadable records on its disk, and can forget promises.
         IgnoresDamage = "multi-paxos/ignores-damage",
@@ -233,12 +267,19 @@ mod tests {
     #[test]
     fn bug_names_enable_planted_bugs() {
         for (bug, name) in [
-            (Bug::PromiseNotPersisted, "multi-paxos/promise-not-persisted"),
+            (
+                Bug::PromiseNotPersisted,
+                "multi-paxos/promise-not-persisted",
+            ),
             (Bug::Amnesia, "multi-paxos/amnesia"),
             (Bug::IgnoresFailedSync, "multi-paxos/ignores-failed-sync"),
         ] {
             let bugs = MultiPaxosBugs::from_names(&[name.to_owned(), "raft/amnesia".to_owned()]);
-            assert_eq!((bugs.has_bug(bug), bugs.0.count_ones()), (true, 1), "{name}");
+            assert_eq!(
+                (bugs.has_bug(bug), bugs.0.count_ones()),
+                (true, 1),
+                "{name}"
+            );
         }
     }
 }

@@ -2,13 +2,15 @@
 //!
 //! 1. A candidate collects promises for all slots at once.
 //! 2. The candidate fetches the chosen commands that it lacks, and then becomes the leader.
-//! 3. If acceptors report commands for a slot, the leader proposes the command with the highest ballot.
+//! 3. If acceptors report commands for a slot, the leader proposes the command with the highest
+//!    ballot.
 //! 4. The leader fills gaps with no-ops, and then proposes new commands.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use super::{
-    Bug, Command, DiskRecord, MAX_FETCHED, Message, MessageOf, MultiPaxos, Proposal, Role, Slot, Timer,
+    Bug, Command, DiskRecord, MAX_FETCHED, Message, MessageOf, MultiPaxos, Proposal, Role, Slot,
+    Timer,
 };
 use crate::base::{NodeId, Ticket};
 use crate::monitor::{self, SlotEvent};
@@ -67,40 +69,79 @@ pub(super) struct PendingProposal<C> {
 }
 
 impl<M: StateMachine> MultiPaxos<M> {
-    /// A removed node still reports the chosen slots, because some members may have missed the removal.
+    /// A removed node still reports the chosen slots, because some members may have missed the
+    /// removal.
     pub(super) fn on_election_timeout(&mut self, ctx: &mut Context<Self>) {
         match self.role {
             Role::Leader(_) | Role::Stopped => {}
             _ if self.is_member() => self.start_campaign(ctx),
             _ => {
-                self.peers().for_each(|peer| self.announce_chosen_slots(peer, ctx));
+                self.peers()
+                    .for_each(|peer| self.announce_chosen_slots(peer, ctx));
                 self.arm_election_timer(ctx);
             }
         }
     }
 
-    /// The new ballot is higher than every ballot that the node has seen (*Paxos Made Simple*, §2.5).
+    /// The new ballot is higher than every ballot that the node has seen (*Paxos Made Simple*,
+    /// §2.5).
     pub(super) fn start_campaign(&mut self, ctx: &mut Context<Self>) {
-        let reuses = self.has_planted_bug(Bug::ReusesBallots) && self.promised.owner() == Some(self.id);
-        let ballot = if reuses { self.promised } else { self.max_ballot.next_ballot_for_node(self.id) };
+        let reuses =
+            self.has_planted_bug(Bug::ReusesBallots) && self.promised.owner() == Some(self.id);
+        let ballot = if reuses {
+            self.promised
+        } else {
+            self.max_ballot.next_ballot_for_node(self.id)
+        };
         self.failed_campaigns = self.failed_campaigns.saturating_add(1);
         self.leader = None;
         ctx.report_moment(&moments::CAMPAIGNING, self.last_leader);
         self.promise_ballot(ballot, ctx);
-        let (id, chosen, promises) =
-            (self.id, self.applied, ReceivedPromises { nodes: NodeSet::EMPTY, accepted: BTreeMap::new() });
-        self.role = Role::Candidate(Box::new(CandidateState { ballot, promises, max_chosen: (chosen, id) }));
+        let (id, chosen, promises) = (
+            self.id,
+            self.applied,
+            ReceivedPromises {
+                nodes: NodeSet::EMPTY,
+                accepted: BTreeMap::new(),
+            },
+        );
+        self.role = Role::Candidate(Box::new(CandidateState {
+            ballot,
+            promises,
+            max_chosen: (chosen, id),
+        }));
         self.emit_role_event(monitor::Role::Candidate, ctx);
-        self.peers().for_each(|peer| ctx.send(peer, Message::Prepare { ballot, chosen }));
+        self.peers()
+            .for_each(|peer| ctx.send(peer, Message::Prepare { ballot, chosen }));
         let accepted = self.log.proposals_after_slot(chosen).collect();
-        self.on_promise(id, &Message::Promise { ballot, chosen, accepted }, ctx);
+        self.on_promise(
+            id,
+            &Message::Promise {
+                ballot,
+                chosen,
+                accepted,
+            },
+            ctx,
+        );
         if !matches!(self.role, Role::Leader(_)) {
             self.arm_election_timer(ctx);
         }
     }
 
-    pub(super) fn on_promise(&mut self, from: NodeId, promise: &MessageOf<M>, ctx: &mut Context<Self>) {
-        let Message::Promise { ballot, chosen, ref accepted } = *promise else { return };
+    pub(super) fn on_promise(
+        &mut self,
+        from: NodeId,
+        promise: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
+        let Message::Promise {
+            ballot,
+            chosen,
+            ref accepted,
+        } = *promise
+        else {
+            return;
+        };
         let keeps_first = self.has_planted_bug(Bug::AdoptsFirstValue);
         match &mut self.role {
             Role::Candidate(candidacy) if candidacy.ballot == ballot => {
@@ -120,25 +161,47 @@ impl<M: StateMachine> MultiPaxos<M> {
                 self.propose_pending_commands(ctx);
                 self.confirm_queued_reads(ctx);
             }
-            Role::Leader(leader) if leader.ballot == ballot => self.step_down_and_catch_up(chosen, from, ctx),
+            Role::Leader(leader) if leader.ballot == ballot => {
+                self.step_down_and_catch_up(chosen, from, ctx)
+            }
             _ => {}
         }
     }
 
     /// Returns true if the candidate must fetch chosen commands before it can become the leader.
     pub(super) fn try_to_become_leader(&mut self, ctx: &mut Context<Self>) -> bool {
-        let Role::Candidate(candidacy) = &self.role else { return false };
-        if !self.config.is_quorum(PaxosPhase::One, self.members_of_next_slot(), candidacy.promises.nodes) {
+        let Role::Candidate(candidacy) = &self.role else {
+            return false;
+        };
+        if !self.config.is_quorum(
+            PaxosPhase::One,
+            self.members_of_next_slot(),
+            candidacy.promises.nodes,
+        ) {
             return false;
         }
         if candidacy.max_chosen.0 > self.applied {
             self.catch_up.source = Some(candidacy.max_chosen);
             return true;
         }
-        let CandidateState { ballot, promises, .. } = (**candidacy).clone();
-        assert_eq!(ballot, self.promised, "a leader has promised no ballot above its own");
-        let last_inherited = promises.accepted.keys().max().copied().unwrap_or_default().max(self.applied);
-        let peer = PeerState { has_responded: true, ..PeerState::default() };
+        let CandidateState {
+            ballot, promises, ..
+        } = (**candidacy).clone();
+        assert_eq!(
+            ballot, self.promised,
+            "a leader has promised no ballot above its own"
+        );
+        let last_inherited = promises
+            .accepted
+            .keys()
+            .max()
+            .copied()
+            .unwrap_or_default()
+            .max(self.applied);
+        let peer = PeerState {
+            has_responded: true,
+            ..PeerState::default()
+        };
         let peers = vec![peer; self.config.nodes as usize];
         let state = LeaderState {
             ballot,
@@ -174,7 +237,12 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// The leader steps down, because slots up to `chosen` were chosen under another leader.
-    pub(super) fn step_down_and_catch_up(&mut self, chosen: Slot, from: NodeId, ctx: &mut Context<Self>) {
+    pub(super) fn step_down_and_catch_up(
+        &mut self,
+        chosen: Slot,
+        from: NodeId,
+        ctx: &mut Context<Self>,
+    ) {
         self.become_follower(None, ctx);
         self.catch_up.source = Some((chosen, from));
         self.fetch_missing_slots(ctx);
@@ -187,9 +255,15 @@ impl<M: StateMachine> MultiPaxos<M> {
         request: RequestOrigin,
         ctx: &mut Context<Self>,
     ) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let lane = |(client, id): RequestOrigin| (client, id.lane());
-        if let Some(old) = leader.backlog.iter_mut().find(|(_, from)| from.map(lane) == Some(lane(request))) {
+        if let Some(old) = leader
+            .backlog
+            .iter_mut()
+            .find(|(_, from)| from.map(lane) == Some(lane(request)))
+        {
             if old.1.is_none_or(|(_, earlier)| earlier <= request.1) {
                 *old = (command, Some(request));
             }
@@ -201,10 +275,17 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     pub(super) fn propose_pending_commands(&mut self, ctx: &mut Context<Self>) {
         while !self.is_in_flight_limit_reached() {
-            let count = (0..self.config.max_commands).take_while(|_| self.assign_command_to_slot()).count();
-            let Role::Leader(leader) = &self.role else { return };
+            let count = (0..self.config.max_commands)
+                .take_while(|_| self.assign_command_to_slot())
+                .count();
+            let Role::Leader(leader) = &self.role else {
+                return;
+            };
             let skip = leader.proposals.len() - count;
-            let mut new = leader.proposals.range(skip..).map(|proposed| proposed.command.clone());
+            let mut new = leader
+                .proposals
+                .range(skip..)
+                .map(|proposed| proposed.command.clone());
             let commands = match count {
                 0 => return,
                 1 => new.next().map_or(CommandBatch::None, CommandBatch::One),
@@ -215,15 +296,21 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     fn is_in_flight_limit_reached(&mut self) -> bool {
-        let Some(max) = self.config.max_in_flight_messages else { return false };
-        let Role::Leader(leader) = &mut self.role else { return false };
+        let Some(max) = self.config.max_in_flight_messages else {
+            return false;
+        };
+        let Role::Leader(leader) = &mut self.role else {
+            return false;
+        };
         leader.in_flight.retain(|last| *last > self.applied);
         leader.in_flight.len() >= max as usize
     }
 
     fn assign_command_to_slot(&mut self) -> bool {
         let leaves_gaps = self.has_planted_bug(Bug::LeavesGaps);
-        let Role::Leader(leader) = &mut self.role else { return false };
+        let Role::Leader(leader) = &mut self.role else {
+            return false;
+        };
         let slot = self.applied.next().advance_by(leader.proposals.len());
         let is_inherited = slot <= leader.last_inherited;
         let exceeds_alpha = slot.entries_since(self.applied) > self.config.alpha;
@@ -232,7 +319,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
         // After a membership change, the leader needs promises of the new members.
         let members = self.membership.members_at_slot(slot);
-        if !self.config.is_quorum(PaxosPhase::One, members, leader.promises.nodes) {
+        if !self
+            .config
+            .is_quorum(PaxosPhase::One, members, leader.promises.nodes)
+        {
             return false;
         }
         let next = match leader.promises.accepted.remove(&slot) {
@@ -240,9 +330,16 @@ impl<M: StateMachine> MultiPaxos<M> {
             None if is_inherited => (!leaves_gaps).then_some((Command::Noop, None)),
             None => leader.backlog.pop_front(),
         };
-        let Some((command, requester)) = next else { return false };
+        let Some((command, requester)) = next else {
+            return false;
+        };
         let (accepted_by, heartbeat) = (NodeSet::EMPTY, leader.heartbeats);
-        leader.proposals.push_back(PendingProposal { command, requester, accepted_by, heartbeat });
+        leader.proposals.push_back(PendingProposal {
+            command,
+            requester,
+            accepted_by,
+            heartbeat,
+        });
         true
     }
 
@@ -253,23 +350,49 @@ impl<M: StateMachine> MultiPaxos<M> {
         commands: CommandBatch<Command<M::Command>>,
         ctx: &mut Context<Self>,
     ) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let (ballot, chosen, round) = (leader.ballot, self.applied, leader.reads.round);
-        assert_eq!(ballot, self.promised, "a leader proposes only in the ballot that it promised");
-        let ticket = ctx.write(DiskRecord::Accept { ballot, first, commands: commands.clone(), chosen });
-        leader.writes.push_back((ticket, first, commands.len() as u32));
+        assert_eq!(
+            ballot, self.promised,
+            "a leader proposes only in the ballot that it promised"
+        );
+        let ticket = ctx.write(DiskRecord::Accept {
+            ballot,
+            first,
+            commands: commands.clone(),
+            chosen,
+        });
+        leader
+            .writes
+            .push_back((ticket, first, commands.len() as u32));
         if self.config.max_in_flight_messages.is_some() {
-            leader.in_flight.push_back(first.advance_by(commands.len() - 1));
+            leader
+                .in_flight
+                .push_back(first.advance_by(commands.len() - 1));
         }
         self.store_accepted_commands(ballot, first, commands.as_slice());
-        let accept = Message::Accept { ballot, first, commands, chosen, round };
+        let accept = Message::Accept {
+            ballot,
+            first,
+            commands,
+            chosen,
+            round,
+        };
         self.emit_acceptance_events(&accept, ctx);
         self.peers().for_each(|peer| ctx.send(peer, accept.clone()));
     }
 
     pub(super) fn on_proposals_durable(&mut self, write: Ticket, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        if let Some(&(_, first, count)) = leader.writes.front().filter(|(ticket, ..)| *ticket == write) {
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        if let Some(&(_, first, count)) = leader
+            .writes
+            .front()
+            .filter(|(ticket, ..)| *ticket == write)
+        {
             leader.writes.pop_front();
             self.count_acceptance(self.id, first, count);
             self.apply_chosen_commands(ctx);
@@ -278,9 +401,24 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     /// The acknowledgement of a heartbeat has a `count` of 0.
     #[inline]
-    pub(super) fn on_accepted(&mut self, from: NodeId, response: &MessageOf<M>, ctx: &mut Context<Self>) {
-        let Message::Accepted { ballot, first, count, round } = *response else { return };
-        let Role::Leader(leader) = &mut self.role else { return };
+    pub(super) fn on_accepted(
+        &mut self,
+        from: NodeId,
+        response: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
+        let Message::Accepted {
+            ballot,
+            first,
+            count,
+            round,
+        } = *response
+        else {
+            return;
+        };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         if ballot != leader.ballot && !self.config.bugs.has_bug(Bug::MixesBallots) {
             return;
         }
@@ -289,7 +427,9 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.count_acceptance(from, first, count);
             self.apply_chosen_commands(ctx);
         }
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let peer = &mut leader.peers[from.index()];
         if round > peer.round {
             peer.round = round;
@@ -298,10 +438,13 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     fn count_acceptance(&mut self, node: NodeId, first: Slot, count: u32) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         for slot in first.0..first.0 + u64::from(count) {
             let position = Slot(slot).position_after(self.applied);
-            if let Some(proposed) = position.and_then(|position| leader.proposals.get_mut(position)) {
+            if let Some(proposed) = position.and_then(|position| leader.proposals.get_mut(position))
+            {
                 proposed.accepted_by = proposed.accepted_by.with_node(node);
             }
         }
@@ -309,18 +452,26 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     fn apply_chosen_commands(&mut self, ctx: &mut Context<Self>) {
         let before = self.applied;
-        let is_first = matches!(&self.role, Role::Leader(leader) if before <= leader.last_inherited);
+        let is_first =
+            matches!(&self.role, Role::Leader(leader) if before <= leader.last_inherited);
         while let Role::Leader(leader) = &mut self.role
             && let Some(proposed) = leader.proposals.front().cloned()
             && let slot = self.applied.next()
             && let members = self.membership.members_at_slot(slot)
-            && self.config.is_quorum(PaxosPhase::Two, members, proposed.accepted_by)
+            && self
+                .config
+                .is_quorum(PaxosPhase::Two, members, proposed.accepted_by)
         {
             leader.proposals.pop_front();
             if ctx.has_monitors() {
                 let NodeSet(by) = proposed.accepted_by;
                 let (ballot, value) = (leader.ballot, proposed.command.digest());
-                ctx.observe(SlotEvent::Chosen { slot: slot.0, ballot, value, by });
+                ctx.observe(SlotEvent::Chosen {
+                    slot: slot.0,
+                    ballot,
+                    value,
+                    by,
+                });
             }
             let response = self.apply(&proposed.command, ctx);
             if let (Some((client, id)), Some(response)) = (proposed.requester, response) {
@@ -330,10 +481,18 @@ impl<M: StateMachine> MultiPaxos<M> {
         if self.applied == before {
             return;
         }
-        ctx.report_moment(if is_first { &moments::FIRST_COMMIT } else { &moments::COMMITTED }, None);
+        ctx.report_moment(
+            if is_first {
+                &moments::FIRST_COMMIT
+            } else {
+                &moments::COMMITTED
+            },
+            None,
+        );
         self.take_snapshot_if_due(ctx);
         if !self.is_member() {
-            self.peers().for_each(|peer| self.announce_chosen_slots(peer, ctx));
+            self.peers()
+                .for_each(|peer| self.announce_chosen_slots(peer, ctx));
             return self.become_follower(None, ctx);
         }
         self.propose_pending_commands(ctx);
@@ -342,12 +501,19 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     /// If no quorum responds, the leader steps down, so that clients try other nodes.
     pub(super) fn send_heartbeats(&mut self, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         leader.heartbeats += 1;
         let receivers = self.membership.all_members();
         for (node, peer) in (0..).map(NodeId).zip(&mut leader.peers) {
-            let has_responded = std::mem::take(&mut peer.has_responded) || !receivers.contains(node);
-            peer.unanswered = if has_responded { 0 } else { peer.unanswered.saturating_add(1) };
+            let has_responded =
+                std::mem::take(&mut peer.has_responded) || !receivers.contains(node);
+            peer.unanswered = if has_responded {
+                0
+            } else {
+                peer.unanswered.saturating_add(1)
+            };
         }
         let members = self.members_of_next_slot();
         let responsive = self.responsive_nodes(members, self.config.max_unanswered_heartbeats());
@@ -359,17 +525,26 @@ impl<M: StateMachine> MultiPaxos<M> {
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
     }
 
-    /// The leader sends no heartbeats to itself or to future members, so these nodes count as responsive.
+    /// The leader sends no heartbeats to itself or to future members, so these nodes count as
+    /// responsive.
     pub(super) fn responsive_nodes(&self, members: NodeSet, max_unanswered: u32) -> NodeSet {
-        let Role::Leader(leader) = &self.role else { return NodeSet::default() };
+        let Role::Leader(leader) = &self.role else {
+            return NodeSet::default();
+        };
         let receivers = self.membership.all_members().without_node(self.id);
         let responds = |node: NodeId| leader.peers[node.index()].unanswered < max_unanswered;
-        members.iter(self.config.nodes).filter(|node| !receivers.contains(*node) || responds(*node)).collect()
+        members
+            .iter(self.config.nodes)
+            .filter(|node| !receivers.contains(*node) || responds(*node))
+            .collect()
     }
 
-    /// If `peer` does not accept a proposal within a heartbeat interval, the leader resends the proposal.
+    /// If `peer` does not accept a proposal within a heartbeat interval, the leader resends the
+    /// proposal.
     fn send_heartbeat(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &self.role else { return };
+        let Role::Leader(leader) = &self.role else {
+            return;
+        };
         let (ballot, round, chosen) = (leader.ballot, leader.reads.round, self.applied);
         if !leader.promises.nodes.contains(peer) {
             ctx.send(peer, Message::Prepare { ballot, chosen });
@@ -378,18 +553,35 @@ impl<M: StateMachine> MultiPaxos<M> {
             proposed.heartbeat + 1 < leader.heartbeats && !proposed.accepted_by.contains(peer)
         };
         let proposed = &leader.proposals;
-        let skip = proposed.iter().position(|proposed| is_overdue(&proposed)).unwrap_or(proposed.len());
+        let skip = proposed
+            .iter()
+            .position(|proposed| is_overdue(&proposed))
+            .unwrap_or(proposed.len());
         let max = self.config.max_commands;
         // An unresponsive node receives only one message per heartbeat interval.
-        let count = if leader.peers[peer.index()].unanswered == 0 { max.max(MAX_FETCHED) } else { max };
+        let count = if leader.peers[peer.index()].unanswered == 0 {
+            max.max(MAX_FETCHED)
+        } else {
+            max
+        };
         let overdue = proposed.range(skip..).take_while(is_overdue).take(count);
-        let overdue: Vec<Command<M::Command>> = overdue.map(|proposed| proposed.command.clone()).collect();
+        let overdue: Vec<Command<M::Command>> =
+            overdue.map(|proposed| proposed.command.clone()).collect();
         let first = chosen.next().advance_by(skip);
         // If no proposal is overdue, the leader sends an `Accept` without commands as a heartbeat.
         for start in (0..overdue.len().max(1)).step_by(max) {
             let (first, end) = (first.advance_by(start), overdue.len().min(start + max));
             let commands = CommandBatch::from(&overdue[start..end]);
-            ctx.send(peer, Message::Accept { ballot, first, commands, chosen, round });
+            ctx.send(
+                peer,
+                Message::Accept {
+                    ballot,
+                    first,
+                    commands,
+                    chosen,
+                    round,
+                },
+            );
         }
     }
 }
@@ -398,8 +590,10 @@ impl<C: Clone> ReceivedPromises<C> {
     fn add_promise(&mut self, node: NodeId, accepted: &[Proposal<C>], keeps_first: bool) {
         self.nodes = self.nodes.with_node(node);
         for proposal in accepted {
-            let best =
-                self.accepted.entry(proposal.slot).or_insert((proposal.ballot, proposal.command.clone()));
+            let best = self
+                .accepted
+                .entry(proposal.slot)
+                .or_insert((proposal.ballot, proposal.command.clone()));
             if proposal.ballot > best.0 && !keeps_first {
                 *best = (proposal.ballot, proposal.command.clone());
             }
@@ -408,11 +602,20 @@ impl<C: Clone> ReceivedPromises<C> {
 }
 
 impl<C: Clone> LeaderState<C> {
-    pub(super) fn enqueue_membership_change(&mut self, members: NodeSet, alpha: u64, applied: Slot) -> Slot {
-        let next = applied.next().advance_by(self.proposals.len()).max(self.last_inherited.next());
+    pub(super) fn enqueue_membership_change(
+        &mut self,
+        members: NodeSet,
+        alpha: u64,
+        applied: Slot,
+    ) -> Slot {
+        let next = applied
+            .next()
+            .advance_by(self.proposals.len())
+            .max(self.last_inherited.next());
         self.last_change = next.advance_by(self.backlog.len());
         self.backlog.push_back((Command::Configure(members), None));
-        self.backlog.extend((0..alpha).map(|_| (Command::Noop, None)));
+        self.backlog
+            .extend((0..alpha).map(|_| (Command::Noop, None)));
         self.last_change
     }
 
@@ -421,9 +624,18 @@ impl<C: Clone> LeaderState<C> {
         leader: Option<NodeId>,
         ctx: &mut Context<MultiPaxos<M>>,
     ) {
-        let proposed = self.proposals.into_iter().map(|proposed| proposed.requester);
-        let requests = proposed.chain(self.backlog.into_iter().map(|(_, requester)| requester)).flatten();
-        let reads = self.reads.reads_in_round.into_iter().chain(self.reads.queued_reads);
+        let proposed = self
+            .proposals
+            .into_iter()
+            .map(|proposed| proposed.requester);
+        let requests = proposed
+            .chain(self.backlog.into_iter().map(|(_, requester)| requester))
+            .flatten();
+        let reads = self
+            .reads
+            .reads_in_round
+            .into_iter()
+            .chain(self.reads.queued_reads);
         for (client, id) in requests.chain(reads.map(|read| (read.client, read.id))) {
             ctx.reply(client, id, LogResponse::NotLeader { leader });
         }

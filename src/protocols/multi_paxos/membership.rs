@@ -1,7 +1,7 @@
 //! Membership changes (*Reconfiguring a State Machine*, §4.1).
 //!
-//! A membership change in slot `i` takes effect in slot `i + alpha`. After each membership change, the leader
-//! proposes `alpha` no-ops, so that an idle cluster completes the change.
+//! A membership change in slot `i` takes effect in slot `i + alpha`. After each membership change,
+//! the leader proposes `alpha` no-ops, so that an idle cluster completes the change.
 
 use super::{MultiPaxos, MultiPaxosConfig, Role, Slot};
 use crate::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
@@ -9,8 +9,8 @@ use crate::base::{NodeId, mix_bits};
 use crate::monitor::SlotEvent;
 use crate::process::Context;
 use crate::protocols::member_commands::{
-    COMMAND, MEMBERSHIP_CHANGE, MIN_MEMBERS, admin_commands, check_member_command, format_node_range,
-    parse_admin_command, pick_node_by_hash,
+    COMMAND, MEMBERSHIP_CHANGE, MIN_MEMBERS, admin_commands, check_member_command,
+    format_node_range, parse_admin_command, pick_node_by_hash,
 };
 use crate::protocols::moments;
 use crate::replication::quorum::QUORUM_KEYS;
@@ -28,7 +28,9 @@ pub struct Membership {
 
 impl Membership {
     pub fn new(members: NodeSet) -> Self {
-        Membership { history: vec![(Slot(0), members)] }
+        Membership {
+            history: vec![(Slot(0), members)],
+        }
     }
 
     #[inline]
@@ -37,16 +39,22 @@ impl Membership {
             return *only;
         }
         let latest = self.history.iter().rev().find(|(first, _)| *first <= slot);
-        latest.expect("the members of every unapplied slot are known").1
+        latest
+            .expect("the members of every unapplied slot are known")
+            .1
     }
 
     pub fn latest_members(&self) -> NodeSet {
-        self.history.last().map_or_else(NodeSet::default, |(_, members)| *members)
+        self.history
+            .last()
+            .map_or_else(NodeSet::default, |(_, members)| *members)
     }
 
     #[inline]
     pub fn all_members(&self) -> NodeSet {
-        self.history.iter().fold(NodeSet::default(), |all, (_, members)| all.union(*members))
+        self.history
+            .iter()
+            .fold(NodeSet::default(), |all, (_, members)| all.union(*members))
     }
 
     pub fn has_pending_membership_change(&self) -> bool {
@@ -55,7 +63,10 @@ impl Membership {
 
     pub fn schedule_membership_change(&mut self, slot: Slot, members: NodeSet) {
         let is_latest = self.history.last().is_none_or(|(first, _)| *first < slot);
-        assert!(is_latest, "membership changes take effect in the order in which they are chosen");
+        assert!(
+            is_latest,
+            "membership changes take effect in the order in which they are chosen"
+        );
         self.history.push((slot, members));
     }
 
@@ -72,7 +83,10 @@ pub enum MultiPaxosAdmin {
     Campaign,
     Add(Option<NodeId>),
     Remove(Option<NodeId>),
-    Replace { out: Option<NodeId>, by: Option<NodeId> },
+    Replace {
+        out: Option<NodeId>,
+        by: Option<NodeId>,
+    },
     Members(Option<NodeSet>),
 }
 
@@ -82,14 +96,17 @@ impl MultiPaxosAdmin {
     pub const COMMANDS: &'static [AdminCommand] = admin_commands! {
         /// Try to become the leader now.
         COMMAND "campaign";
-        /// Add the given node to the members. If no node is given, the leader chooses the new member.
+        /// Add the given node to the members. If no node is given, the leader chooses the new
+        /// member.
         MEMBERSHIP_CHANGE "add" { needs: SPARE_NODES };
-        /// Remove the given member. If no node is given, the leader removes a member, but keeps at least
-        /// three members. The leader prefers to remove members that do not respond.
+        /// Remove the given member. If no node is given, the leader removes a member, but keeps at
+        /// least three members. The leader prefers to remove members that do not respond.
         MEMBERSHIP_CHANGE "remove";
-        /// Replace the member `OUT` with the node `BY`. The leader chooses `OUT` or `BY` if it is not given.
+        /// Replace the member `OUT` with the node `BY`. The leader chooses `OUT` or `BY` if it is
+        /// not given.
         MEMBERSHIP_CHANGE "replace" { nodes: AdminArguments::UpTo(&["OUT", "BY"]), needs: SPARE_NODES };
-        /// Make the given nodes the only members. If no nodes are given, the leader chooses three or more.
+        /// Make the given nodes the only members. If no nodes are given, the leader chooses three
+        /// or more.
         MEMBERSHIP_CHANGE "members" { nodes: AdminArguments::Any };
     };
 
@@ -100,7 +117,10 @@ impl MultiPaxosAdmin {
             "campaign" => MultiPaxosAdmin::Campaign,
             "add" => MultiPaxosAdmin::Add(node),
             "remove" => MultiPaxosAdmin::Remove(node),
-            "replace" => MultiPaxosAdmin::Replace { out: node, by: nodes.get(1).copied() },
+            "replace" => MultiPaxosAdmin::Replace {
+                out: node,
+                by: nodes.get(1).copied(),
+            },
             "members" if nodes.iter().all(|node| node.0 < NodeSet::CAPACITY) => {
                 MultiPaxosAdmin::Members(node.map(|_| nodes.into_iter().collect()))
             }
@@ -115,7 +135,8 @@ impl MultiPaxosAdmin {
         let (name, nodes) = parse_admin_command(MultiPaxosAdmin::COMMANDS, command.command)?;
         match (name, nodes.as_slice()) {
             ("campaign", _) => {
-                let has_fixed_members = command.has_fixed_members || !config.supports_member_changes();
+                let has_fixed_members =
+                    command.has_fixed_members || !config.supports_member_changes();
                 let has_member = command.target_nodes()?.iter().any(|node| node.0 < members);
                 let first = format_node_range(members);
                 let message = format!("only members can lead, and only {first} are members");
@@ -123,16 +144,25 @@ impl MultiPaxosAdmin {
                     .then(|| KeyProblem::new("target", message).conflicting_with("members"))
             }
             _ if !config.supports_member_changes() => {
-                let message = "members cannot change, because the quorums are defined for these members";
-                let key = QUORUM_KEYS.into_iter().find(|key| command.settings.is_set_by_scenario(key));
-                Some(KeyProblem { against: key, ..KeyProblem::new("command", message) })
+                let message =
+                    "members cannot change, because the quorums are defined for these members";
+                let key = QUORUM_KEYS
+                    .into_iter()
+                    .find(|key| command.settings.is_set_by_scenario(key));
+                Some(KeyProblem {
+                    against: key,
+                    ..KeyProblem::new("command", message)
+                })
             }
             _ if alpha > MAX_ALPHA => {
-                let noops = format!("the {alpha} no-ops of a membership change (`alpha`) are too many");
+                let noops =
+                    format!("the {alpha} no-ops of a membership change (`alpha`) are too many");
                 let message = format!("{noops}: set `alpha` to at most {MAX_ALPHA}");
                 Some(KeyProblem::new("command", message).conflicting_with("alpha"))
             }
-            ("replace", [_, by]) if by.0 < members => check_member_command(("add", &[*by]), set, command),
+            ("replace", [_, by]) if by.0 < members => {
+                check_member_command(("add", &[*by]), set, command)
+            }
             change => check_member_command(change, set, command),
         }
     }
@@ -144,7 +174,10 @@ impl<M: StateMachine> MultiPaxos<M> {
     #[inline]
     pub(super) fn peers(&self) -> impl Iterator<Item = NodeId> + use<M> {
         let id = self.id;
-        self.membership.all_members().iter(self.config.nodes).filter(move |node| *node != id)
+        self.membership
+            .all_members()
+            .iter(self.config.nodes)
+            .filter(move |node| *node != id)
     }
 
     #[inline]
@@ -158,11 +191,17 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     pub(super) fn change_members(&mut self, command: MultiPaxosAdmin, ctx: &mut Context<Self>) {
         let (nodes, members) = (self.config.nodes, self.membership.latest_members());
-        let responsive = self.responsive_nodes(NodeSet::from_node_count(nodes), MAX_UNANSWERED_HEARTBEATS);
-        let Some(new) = self.choose_new_members(command, responsive) else { return };
-        let Role::Leader(leader) = &mut self.role else { return };
+        let responsive =
+            self.responsive_nodes(NodeSet::from_node_count(nodes), MAX_UNANSWERED_HEARTBEATS);
+        let Some(new) = self.choose_new_members(command, responsive) else {
+            return;
+        };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let can_commit = responsive.intersection(new).len(nodes) > new.len(nodes) / 2;
-        let is_pending = self.membership.has_pending_membership_change() || leader.last_change > self.applied;
+        let is_pending =
+            self.membership.has_pending_membership_change() || leader.last_change > self.applied;
         if new == members || !can_commit || is_pending {
             return;
         }
@@ -180,15 +219,25 @@ impl<M: StateMachine> MultiPaxos<M> {
         let exists = |node: &NodeId| node.0 < nodes;
         let pick = |set: NodeSet| pick_node_by_hash(set, nodes, self.applied.0);
         let spares = NodeSet::from_node_count(nodes).difference(members);
-        let added = |by: Option<NodeId>| by.or_else(|| pick(spares)).filter(|node| spares.contains(*node));
+        let added = |by: Option<NodeId>| {
+            by.or_else(|| pick(spares))
+                .filter(|node| spares.contains(*node))
+        };
         let is_silent = |node: &NodeId| !responsive.contains(*node);
-        let removed = || members.iter(nodes).find(is_silent).or_else(|| pick(members));
+        let removed = || {
+            members
+                .iter(nodes)
+                .find(is_silent)
+                .or_else(|| pick(members))
+        };
         match command {
             MultiPaxosAdmin::Campaign => None,
             MultiPaxosAdmin::Add(node) => added(node).map(|node| members.with_node(node)),
             MultiPaxosAdmin::Remove(node) => {
                 let can_choose = members.len(nodes) > MIN_MEMBERS;
-                let node = node.or_else(|| can_choose.then(removed).flatten()).filter(exists)?;
+                let node = node
+                    .or_else(|| can_choose.then(removed).flatten())
+                    .filter(exists)?;
                 Some(members.without_node(node))
             }
             MultiPaxosAdmin::Replace { out, by } => {
@@ -197,7 +246,9 @@ impl<M: StateMachine> MultiPaxos<M> {
             }
             MultiPaxosAdmin::Members(set) => {
                 let set = set.unwrap_or_else(|| self.pick_members_by_hash());
-                set.difference(NodeSet::from_node_count(nodes)).is_empty().then_some(set)
+                set.difference(NodeSet::from_node_count(nodes))
+                    .is_empty()
+                    .then_some(set)
             }
         }
     }
@@ -205,9 +256,16 @@ impl<M: StateMachine> MultiPaxos<M> {
     fn pick_members_by_hash(&self) -> NodeSet {
         let nodes = self.config.nodes;
         let word = mix_bits(self.applied.0);
-        let picked: NodeSet = (0..nodes).map(NodeId).filter(|node| word >> node.0 & 1 == 1).collect();
+        let picked: NodeSet = (0..nodes)
+            .map(NodeId)
+            .filter(|node| word >> node.0 & 1 == 1)
+            .collect();
         let is_enough = picked.len(nodes) >= MIN_MEMBERS;
-        if is_enough { picked } else { NodeSet::from_node_count(nodes.min(MIN_MEMBERS as u32)) }
+        if is_enough {
+            picked
+        } else {
+            NodeSet::from_node_count(nodes.min(MIN_MEMBERS as u32))
+        }
     }
 }
 
@@ -222,7 +280,11 @@ mod tests {
         let mut members = Membership::new(three);
         members.schedule_membership_change(Slot(7), five);
         assert_eq!(
-            (members.members_at_slot(Slot(6)), members.members_at_slot(Slot(7)), members.latest_members()),
+            (
+                members.members_at_slot(Slot(6)),
+                members.members_at_slot(Slot(7)),
+                members.latest_members()
+            ),
             (three, five, five)
         );
         members.discard_former_members(Slot(5));
@@ -245,9 +307,24 @@ mod tests {
             ("campaign", Some(MultiPaxosAdmin::Campaign)),
             ("add 5", Some(MultiPaxosAdmin::Add(some(5)))),
             ("remove", Some(MultiPaxosAdmin::Remove(None))),
-            ("replace 0", Some(MultiPaxosAdmin::Replace { out: some(0), by: None })),
-            ("replace 0 5", Some(MultiPaxosAdmin::Replace { out: some(0), by: some(5) })),
-            ("members 0 1", Some(MultiPaxosAdmin::Members(Some(NodeSet::from_node_count(2))))),
+            (
+                "replace 0",
+                Some(MultiPaxosAdmin::Replace {
+                    out: some(0),
+                    by: None,
+                }),
+            ),
+            (
+                "replace 0 5",
+                Some(MultiPaxosAdmin::Replace {
+                    out: some(0),
+                    by: some(5),
+                }),
+            ),
+            (
+                "members 0 1",
+                Some(MultiPaxosAdmin::Members(Some(NodeSet::from_node_count(2)))),
+            ),
             ("campaign 1", None),
             ("replace 0 1 2", None),
             ("add x", None),
@@ -257,7 +334,9 @@ mod tests {
             assert_eq!(MultiPaxosAdmin::parse(text), command, "{text}");
         }
         assert!(
-            MultiPaxosAdmin::COMMANDS.iter().all(|command| MultiPaxosAdmin::parse(command.name).is_some())
+            MultiPaxosAdmin::COMMANDS
+                .iter()
+                .all(|command| MultiPaxosAdmin::parse(command.name).is_some())
         );
     }
 
@@ -273,7 +352,13 @@ mod tests {
             settings.insert_setting(key, SettingValue::Count(2));
         }
         let to = &Target::Nodes(vec![NodeId(4)]);
-        let context = AdminRequest { command, to, settings: &settings, nodes, has_fixed_members };
+        let context = AdminRequest {
+            command,
+            to,
+            settings: &settings,
+            nodes,
+            has_fixed_members,
+        };
         let problem = MultiPaxosAdmin::find_command_problem(&context)?;
         Some((problem.key, problem.against))
     }
@@ -297,14 +382,25 @@ mod tests {
                 Some((key, Some("members"))),
                 "{command}"
             );
-            assert_eq!(find_conflicting_settings(command, cluster, false, None), None, "{command}");
+            assert_eq!(
+                find_conflicting_settings(command, cluster, false, None),
+                None,
+                "{command}"
+            );
         }
     }
 
     #[test]
     fn members_cannot_change_with_custom_quorums() {
         for key in QUORUM_KEYS {
-            for command in ["add", "add 4", "remove 0", "replace", "members", "members 0 1 4"] {
+            for command in [
+                "add",
+                "add 4",
+                "remove 0",
+                "replace",
+                "members",
+                "members 0 1 4",
+            ] {
                 let expected = Some(("command", Some(key)));
                 assert_eq!(
                     find_conflicting_settings(command, (5, 4), false, Some(key)),
@@ -316,7 +412,10 @@ mod tests {
                 find_conflicting_settings("campaign", (5, 4), false, Some(key)),
                 Some(("target", Some("members")))
             );
-            assert_eq!(find_conflicting_settings("campaign", (5, 5), false, Some(key)), None);
+            assert_eq!(
+                find_conflicting_settings("campaign", (5, 5), false, Some(key)),
+                None
+            );
         }
     }
 
@@ -326,10 +425,19 @@ mod tests {
         settings.insert_setting("alpha", SettingValue::Count(MAX_ALPHA + 1));
         let find_conflict = |command| {
             let (settings, to) = (&settings, &Target::All);
-            let context = AdminRequest { command, to, settings, nodes: 5, has_fixed_members: false };
+            let context = AdminRequest {
+                command,
+                to,
+                settings,
+                nodes: 5,
+                has_fixed_members: false,
+            };
             MultiPaxosAdmin::find_command_problem(&context)?.against
         };
-        assert_eq!([find_conflict("remove"), find_conflict("campaign")], [Some("alpha"), None]);
+        assert_eq!(
+            [find_conflict("remove"), find_conflict("campaign")],
+            [Some("alpha"), None]
+        );
     }
 
     #[test]
@@ -344,7 +452,11 @@ mod tests {
             ((5, 3), "members"),
             ((5, 5), "campaign"),
         ] {
-            assert_eq!(find_conflicting_settings(command, cluster, true, None), None, "{command}");
+            assert_eq!(
+                find_conflicting_settings(command, cluster, true, None),
+                None,
+                "{command}"
+            );
         }
         assert_eq!(
             find_conflicting_settings("remove", (3, 3), false, None),

@@ -27,32 +27,76 @@ pub enum Message<C = KvCommand, S = Snapshot> {
     /// Phase 1a: a candidate requests promises for all slots after `chosen`.
     Prepare { ballot: Ballot, chosen: Slot },
     /// Phase 1b. `accepted` contains no slots that the acceptor or the candidate has applied.
-    Promise { ballot: Ballot, chosen: Slot, accepted: Arc<[Proposal<C>]> },
+    Promise {
+        ballot: Ballot,
+        chosen: Slot,
+        accepted: Arc<[Proposal<C>]>,
+    },
     /// Phase 2a. An `Accept` without commands is a heartbeat. `round` confirms reads.
-    Accept { ballot: Ballot, first: Slot, commands: CommandBatch<Command<C>>, chosen: Slot, round: u64 },
+    Accept {
+        ballot: Ballot,
+        first: Slot,
+        commands: CommandBatch<Command<C>>,
+        chosen: Slot,
+        round: u64,
+    },
     /// Phase 2b: an acceptor has accepted `count` commands, starting with slot `first`.
-    Accepted { ballot: Ballot, first: Slot, count: u32, round: u64 },
+    Accepted {
+        ballot: Ballot,
+        first: Slot,
+        count: u32,
+        round: u64,
+    },
     /// The acceptor has promised a higher ballot.
     Nack { promised: Ballot },
-    /// Requests the commands of the slots after `chosen`. `arrived` contains the last slot of a partial
-    /// snapshot, and the number of received bytes.
-    Fetch { chosen: Slot, arrived: Option<(Slot, u64)> },
-    /// The response to `Fetch`. A `Chosen` message without commands only announces the last chosen slot.
-    Chosen { first: Slot, commands: CommandBatch<Command<C>>, chosen: Slot },
+    /// Requests the commands of the slots after `chosen`. `arrived` contains the last slot of a
+    /// partial snapshot, and the number of received bytes.
+    Fetch {
+        chosen: Slot,
+        arrived: Option<(Slot, u64)>,
+    },
+    /// The response to `Fetch`. A `Chosen` message without commands only announces the last chosen
+    /// slot.
+    Chosen {
+        first: Slot,
+        commands: CommandBatch<Command<C>>,
+        chosen: Slot,
+    },
     /// The receiver must not read the snapshot before all bytes have arrived.
-    Piece { snapshot: Arc<S>, offset: u64, length: u32 },
+    Piece {
+        snapshot: Arc<S>,
+        offset: u64,
+        length: u32,
+    },
 }
 
-/// In each record, `chosen` is the last slot that the node applied before it wrote the record. A `Learn`
-/// record contains chosen commands that another node sent. A `Snapshot` record replaces the slots up to
-/// `base`, and a `Kept` record contains the later slots.
+/// In each record, `chosen` is the last slot that the node applied before it wrote the record. A
+/// `Learn` record contains chosen commands that another node sent. A `Snapshot` record replaces the
+/// slots up to `base`, and a `Kept` record contains the later slots.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum DiskRecord<C = KvCommand, S = Snapshot> {
-    Promise { ballot: Ballot },
-    Accept { ballot: Ballot, first: Slot, commands: CommandBatch<Command<C>>, chosen: Slot },
-    Learn { first: Slot, commands: CommandBatch<Command<C>>, chosen: Slot },
-    Snapshot { snapshot: Arc<S>, base: Slot },
-    Kept { accepted: Arc<[Proposal<C>]>, chosen: Slot },
+    Promise {
+        ballot: Ballot,
+    },
+    Accept {
+        ballot: Ballot,
+        first: Slot,
+        commands: CommandBatch<Command<C>>,
+        chosen: Slot,
+    },
+    Learn {
+        first: Slot,
+        commands: CommandBatch<Command<C>>,
+        chosen: Slot,
+    },
+    Snapshot {
+        snapshot: Arc<S>,
+        base: Slot,
+    },
+    Kept {
+        accepted: Arc<[Proposal<C>]>,
+        chosen: Slot,
+    },
 }
 
 pub type MessageOf<M> = Message<<M as StateMachine>::Command, Snapshot<M>>;
@@ -60,7 +104,9 @@ pub type RecordOf<M> = DiskRecord<<M as StateMachine>::Command, Snapshot<M>>;
 
 impl Message {
     pub const KINDS: &'static [&'static str] = concat_slices![
-        &["Prepare", "Promise", "Accept", "Accepted", "Nack", "Fetch", "Chosen", "Piece"],
+        &[
+            "Prepare", "Promise", "Accept", "Accepted", "Nack", "Fetch", "Chosen", "Piece"
+        ],
         KvService::MESSAGE_KINDS,
     ];
 }
@@ -74,11 +120,18 @@ const PROMISE_BYTES: u32 = 21;
 pub const PREPARE_ROUND_BYTES: u64 = (PREPARE_BYTES + PROMISE_BYTES) as u64;
 
 fn count_command_bytes<C: Payload>(commands: &CommandBatch<Command<C>>) -> u32 {
-    commands.as_slice().iter().map(|command| COMMAND_BYTES + command.count_extra_bytes()).sum()
+    commands
+        .as_slice()
+        .iter()
+        .map(|command| COMMAND_BYTES + command.count_extra_bytes())
+        .sum()
 }
 
 fn count_proposal_bytes<C: Payload>(proposals: &[Proposal<C>]) -> u32 {
-    proposals.iter().map(|proposal| PROPOSAL_BYTES + proposal.command.count_extra_bytes()).sum()
+    proposals
+        .iter()
+        .map(|proposal| PROPOSAL_BYTES + proposal.command.count_extra_bytes())
+        .sum()
 }
 
 payload_sizes! { impl[M: StateMachine] MessageOf<M> as Message:

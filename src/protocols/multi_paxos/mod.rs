@@ -1,14 +1,17 @@
 //! Multi-Paxos runs one instance of Paxos for each slot of a log.
 //!
-//! A stable leader runs phase 1 once for all slots, and phase 2 for each slot. Comments cite these papers:
+//! A stable leader runs phase 1 once for all slots, and phase 2 for each slot. Comments cite these
+//! papers:
 //!
 //! - Lamport, *Paxos Made Simple*, 2001: the protocol.
-//! - van Renesse and Altinbuken, *Paxos Made Moderately Complex*, 2015: commands that are chosen twice.
+//! - van Renesse and Altinbuken, *Paxos Made Moderately Complex*, 2015: commands that are chosen
+//!   twice.
 //! - Chandra, Griesemer and Redstone, *Paxos Made Live*, 2007: leases, snapshots and disk faults.
 //! - Lamport, Malkhi and Zhou, *Reconfiguring a State Machine*, 2010: membership changes.
 //! - Howard, Malkhi and Spiegelman, *Flexible Paxos*, 2016: quorum sizes.
 //!
-//! The function `MultiPaxos::on_request` receives a client's write, and the module `leader` proposes it.
+//! The function `MultiPaxos::on_request` receives a client's write, and the module `leader`
+//! proposes it.
 
 pub mod acceptor;
 pub mod config;
@@ -25,7 +28,9 @@ mod tests;
 pub use acceptor::SlotLog;
 pub use config::{BUGS, Bug, MultiPaxosBugs, MultiPaxosConfig, ReadMode, TOLERATED_FAULTS};
 pub use membership::{Membership, MultiPaxosAdmin};
-pub use message::{Command, DiskRecord, Message, MessageOf, PREPARE_ROUND_BYTES, Proposal, RecordOf, Slot};
+pub use message::{
+    Command, DiskRecord, Message, MessageOf, PREPARE_ROUND_BYTES, Proposal, RecordOf, Slot,
+};
 pub use node::{MultiPaxos, Timer};
 pub(super) use protocol::PROTOCOL;
 pub use replica::{Snapshot, SnapshotMetadata};

@@ -3,16 +3,20 @@
 use std::sync::Arc;
 
 use super::{
-    Bug, CandidateState, CatchUpState, Command, DiskRecord, LeaderState, Membership, Message, MessageOf,
-    MultiPaxosAdmin, MultiPaxosConfig, ReadMode, RecordOf, Slot, SlotLog, Snapshot,
+    Bug, CandidateState, CatchUpState, Command, DiskRecord, LeaderState, Membership, Message,
+    MessageOf, MultiPaxosAdmin, MultiPaxosConfig, ReadMode, RecordOf, Slot, SlotLog, Snapshot,
 };
-use crate::base::{ClientId, Damaged, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{
+    ClientId, Damaged, DiskError, Draw, JournalId, NodeId, SimDuration, SimTime, Ticket,
+};
 use crate::history::Value;
 use crate::monitor::{self, SlotEvent};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
-use crate::replication::{Ballot, KvMachine, LogRequest, LogResponse, NodeSet, PaxosPhase, StateMachine};
+use crate::replication::{
+    Ballot, KvMachine, LogRequest, LogResponse, NodeSet, PaxosPhase, StateMachine,
+};
 
 #[derive(Clone, Debug)]
 pub struct MultiPaxos<M: StateMachine = KvMachine> {
@@ -104,18 +108,27 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
         let command = match request {
             LogRequest::Propose(command) => Command::Kv(command),
             LogRequest::OpenSession => Command::OpenSession,
-            LogRequest::Read { key } if self.config.reads == ReadMode::Slot => Command::Read { key },
+            LogRequest::Read { key } if self.config.reads == ReadMode::Slot => {
+                Command::Read { key }
+            }
             LogRequest::Read { key } => return self.on_read_request(Read { client, id, key }, ctx),
         };
         match self.role {
             Role::Stopped => {}
             Role::Leader(_) => self.propose(command, (client, id), ctx),
-            _ => ctx.reply(client, id, LogResponse::NotLeader { leader: self.leader }),
+            _ => ctx.reply(
+                client,
+                id,
+                LogResponse::NotLeader {
+                    leader: self.leader,
+                },
+            ),
         }
     }
 
     fn on_admin(&mut self, command: MultiPaxosAdmin, ctx: &mut Context<Self>) {
-        let is_electable = matches!(self.role, Role::Follower | Role::Candidate(_)) && self.is_member();
+        let is_electable =
+            matches!(self.role, Role::Follower | Role::Candidate(_)) && self.is_member();
         match command {
             // A campaign would break the lease that this node may have granted.
             MultiPaxosAdmin::Campaign if !is_electable || self.has_granted_lease(ctx) => {}
@@ -124,7 +137,12 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
         }
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         if result.is_err() && !self.has_planted_bug(Bug::IgnoresFailedSync) {
             // If the disk lacks a promise, the node could break the promise after a restart.
             return self.stop_node(ctx);
@@ -134,27 +152,43 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
     }
 
     fn leads(&self) -> Option<u64> {
-        if let Role::Leader(leader) = &self.role { Some(leader.ballot.0) } else { None }
+        if let Role::Leader(leader) = &self.role {
+            Some(leader.ballot.0)
+        } else {
+            None
+        }
     }
 
     fn abstract_state(&self, now: SimTime) -> AbstractState {
-        let membership = (self.is_member(), self.membership.has_pending_membership_change());
+        let membership = (
+            self.is_member(),
+            self.membership.has_pending_membership_change(),
+        );
         let activity = match &self.role {
-            Role::Leader(leader) => {
-                [self.applied >= leader.last_inherited, self.applied < leader.last_change]
-            }
+            Role::Leader(leader) => [
+                self.applied >= leader.last_inherited,
+                self.applied < leader.last_change,
+            ],
             _ => [self.leader.is_some(), self.catch_up.source.is_some()],
         };
-        let ballot_in_slot = |slot| self.log.command_in_slot(slot).map_or(0, |(ballot, _)| ballot.0);
-        let has_gap = ballot_in_slot(self.applied.next()) == 0 && self.log.last_slot() > self.applied;
-        AbstractState::new((std::mem::discriminant(&self.role), self.has_valid_lease(now)))
-            .with_flags((membership, activity, has_gap))
-            .with_terms([
-                self.promised.0,
-                ballot_in_slot(self.log.last_slot()),
-                ballot_in_slot(self.applied.next()),
-            ])
-            .with_positions([self.log.last_slot().0, self.applied.0])
+        let ballot_in_slot = |slot| {
+            self.log
+                .command_in_slot(slot)
+                .map_or(0, |(ballot, _)| ballot.0)
+        };
+        let has_gap =
+            ballot_in_slot(self.applied.next()) == 0 && self.log.last_slot() > self.applied;
+        AbstractState::new((
+            std::mem::discriminant(&self.role),
+            self.has_valid_lease(now),
+        ))
+        .with_flags((membership, activity, has_gap))
+        .with_terms([
+            self.promised.0,
+            ballot_in_slot(self.log.last_slot()),
+            ballot_in_slot(self.applied.next()),
+        ])
+        .with_positions([self.log.last_slot().0, self.applied.0])
     }
 
     fn takes_part(&self) -> bool {
@@ -162,24 +196,43 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
-        let history = self.config.supports_member_changes().then_some(&self.membership.history);
-        history.into_iter().flatten().map(|(_, members)| members.iter(NodeSet::CAPACITY).collect()).collect()
+        let history = self
+            .config
+            .supports_member_changes()
+            .then_some(&self.membership.history);
+        history
+            .into_iter()
+            .flatten()
+            .map(|(_, members)| members.iter(NodeSet::CAPACITY).collect())
+            .collect()
     }
 
-    /// An accepted membership change may already be chosen, so a quorum of new members must be available.
+    /// An accepted membership change may already be chosen, so a quorum of new members must be
+    /// available.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let (_, latest) = available.iter().max_by_key(|(_, node)| node.applied)?;
-        let mut sets: Vec<NodeSet> = latest.membership.history.iter().map(|(_, members)| *members).collect();
+        let mut sets: Vec<NodeSet> = latest
+            .membership
+            .history
+            .iter()
+            .map(|(_, members)| *members)
+            .collect();
         for (_, node) in available {
             let accepted = node.log.proposals_after_slot(latest.applied);
-            sets.extend(accepted.filter_map(|proposal| proposal.command.configured_members().copied()));
+            sets.extend(
+                accepted.filter_map(|proposal| proposal.command.configured_members().copied()),
+            );
         }
         sets.sort_by_key(|set| set.iter(NodeSet::CAPACITY).collect::<Vec<_>>());
         sets.dedup();
         let up: NodeSet = available.iter().map(|(id, _)| *id).collect();
         let quorum = |set: NodeSet| {
             let needed = latest.config.quorums.min_available_nodes(set, up);
-            Quorum { role: "members", members: set.iter(latest.config.nodes).collect(), needed }
+            Quorum {
+                role: "members",
+                members: set.iter(latest.config.nodes).collect(),
+                needed,
+            }
         };
         Some(sets.into_iter().map(quorum).collect())
     }
@@ -192,19 +245,34 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
         let (Slot(applied), Slot(next)) = (self.applied, self.applied.next());
         Some(match (&self.role, self.leader) {
             (Role::Stopped, _) => return None,
-            (Role::Follower, Some(leader)) => format!("follows {leader}, with {applied} slots applied"),
-            (Role::Follower, None) => format!("has no leader and has promised ballot {:?}", self.promised),
+            (Role::Follower, Some(leader)) => {
+                format!("follows {leader}, with {applied} slots applied")
+            }
+            (Role::Follower, None) => {
+                format!("has no leader and has promised ballot {:?}", self.promised)
+            }
             (Role::Candidate(candidacy), _) => {
-                let CandidateState { ballot, promises, max_chosen: (Slot(chosen), source) } = &**candidacy;
+                let CandidateState {
+                    ballot,
+                    promises,
+                    max_chosen: (Slot(chosen), source),
+                } = &**candidacy;
                 let (members, by) = (self.members_of_next_slot(), promises.nodes);
                 if *chosen > applied && self.config.is_quorum(PaxosPhase::One, members, by) {
-                    format!("prepares ballot {ballot:?} and fetches slots {next} to {chosen} from {source}")
+                    format!(
+                        "prepares ballot {ballot:?} and fetches slots {next} to {chosen} from \
+                         {source}"
+                    )
                 } else {
                     format!("prepares ballot {ballot:?} with promises of {by:?}")
                 }
             }
             (Role::Leader(leader), _) => {
-                let progress = match leader.proposals.front().map(|proposed| proposed.accepted_by) {
+                let progress = match leader
+                    .proposals
+                    .front()
+                    .map(|proposed| proposed.accepted_by)
+                {
                     None => format!("all {applied} slots chosen"),
                     Some(by) => format!("and waits for slot {next}, which {by:?} have accepted"),
                 };
@@ -215,7 +283,8 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
 }
 
 impl<M: StateMachine> MultiPaxos<M> {
-    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all nodes.
+    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all
+    /// nodes.
     pub fn start_with_machine(
         config: &MultiPaxosConfig,
         machine: M,
@@ -241,9 +310,14 @@ impl<M: StateMachine> MultiPaxos<M> {
             failed_campaigns: 0,
         };
         ctx.observe(SlotEvent::Recovered);
-        // A node with a new disk has lost its promises, so it must not vote (*Paxos Made Live*, §5.1).
-        let lost_promises = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let Some(chosen) = node.recover(boot.take(JournalId::default())).filter(|_| !lost_promises) else {
+        // A node with a new disk has lost its promises, so it must not vote (*Paxos Made Live*,
+        // §5.1).
+        let lost_promises =
+            boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
+        let Some(chosen) = node
+            .recover(boot.take(JournalId::default()))
+            .filter(|_| !lost_promises)
+        else {
             node.stop_node(ctx);
             return node;
         };
@@ -252,7 +326,10 @@ impl<M: StateMachine> MultiPaxos<M> {
             node.leader_heard_at = Some(ctx.now());
         }
         node.emit_restored_event(ctx);
-        ctx.observe(SlotEvent::Promised { slot: 0, ballot: node.promised });
+        ctx.observe(SlotEvent::Promised {
+            slot: 0,
+            ballot: node.promised,
+        });
         while node.applied < chosen
             && let Some((_, command)) = node.log.command_in_slot(node.applied.next())
         {
@@ -268,7 +345,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         &self.machine
     }
 
-    /// Only the log may change the replicated state. The caller may change other parts of the machine.
+    /// Only the log may change the replicated state. The caller may change other parts of the
+    /// machine.
     pub fn machine_mut(&mut self) -> &mut M {
         &mut self.machine
     }
@@ -282,19 +360,31 @@ impl<M: StateMachine> MultiPaxos<M> {
                     self.promised = self.promised.max(ballot);
                     continue;
                 }
-                Ok(DiskRecord::Accept { ballot, first, commands, chosen }) => {
+                Ok(DiskRecord::Accept {
+                    ballot,
+                    first,
+                    commands,
+                    chosen,
+                }) => {
                     self.promised = self.promised.max(ballot);
                     self.store_accepted_commands(ballot, first, commands.as_slice());
                     chosen
                 }
-                Ok(DiskRecord::Learn { first, commands, chosen }) => {
+                Ok(DiskRecord::Learn {
+                    first,
+                    commands,
+                    chosen,
+                }) => {
                     for (i, command) in commands.as_slice().iter().enumerate() {
                         self.store_chosen_command(first.advance_by(i), command.clone());
                     }
                     chosen
                 }
                 Ok(DiskRecord::Snapshot { snapshot, base }) => {
-                    assert!(base <= snapshot.covers.last, "a snapshot covers all truncated slots");
+                    assert!(
+                        base <= snapshot.covers.last,
+                        "a snapshot covers all truncated slots"
+                    );
                     self.log = SlotLog::default();
                     self.log.remove_slots_up_to(base);
                     self.restore_snapshot(snapshot);
@@ -302,7 +392,11 @@ impl<M: StateMachine> MultiPaxos<M> {
                 }
                 Ok(DiskRecord::Kept { accepted, chosen }) => {
                     for proposal in accepted.iter() {
-                        self.log.store_command(proposal.slot, proposal.ballot, proposal.command.clone());
+                        self.log.store_command(
+                            proposal.slot,
+                            proposal.ballot,
+                            proposal.command.clone(),
+                        );
                     }
                     chosen
                 }
@@ -340,14 +434,23 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn emit_role_event(&self, role: monitor::Role, ctx: &mut Context<Self>) {
-        ctx.observe(SlotEvent::Role { role, ballot: self.max_ballot });
+        ctx.observe(SlotEvent::Role {
+            role,
+            ballot: self.max_ballot,
+        });
     }
 
-    /// After a failed campaign, a longer timeout makes a collision with another candidate less likely.
+    /// After a failed campaign, a longer timeout makes a collision with another candidate less
+    /// likely.
     pub(super) fn arm_election_timer(&mut self, ctx: &mut Context<Self>) {
-        let (min, max) = (self.config.election_timeout_min, self.config.election_timeout_max);
+        let (min, max) = (
+            self.config.election_timeout_min,
+            self.config.election_timeout_max,
+        );
         let back_off = (1 << self.failed_campaigns.min(3)).min(MultiPaxosConfig::MAX_BACK_OFF);
-        let timeout = ctx.random().between(min.as_ns(), max.as_ns().saturating_mul(back_off));
+        let timeout = ctx
+            .random()
+            .between(min.as_ns(), max.as_ns().saturating_mul(back_off));
         ctx.set_timer(Timer::Election, SimDuration::from_ns(timeout));
     }
 

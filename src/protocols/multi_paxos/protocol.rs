@@ -1,13 +1,17 @@
 //! Connects Multi-Paxos to scenarios and the simulator.
 
 use super::config::Bug;
-use super::{Message, MultiPaxos, MultiPaxosAdmin, MultiPaxosConfig, PREPARE_ROUND_BYTES, ReadMode, config};
+use super::{
+    Message, MultiPaxos, MultiPaxosAdmin, MultiPaxosConfig, PREPARE_ROUND_BYTES, ReadMode, config,
+};
 use crate::base::Seed;
 use crate::base::keys::{KeyProblem, Settings};
 use crate::concat_slices;
 use crate::monitor::SlotMonitors;
 use crate::protocols::kv_service::KvService;
-use crate::protocols::setting_problems::{check_election_timeout, check_quorum_grid, check_run_duration};
+use crate::protocols::setting_problems::{
+    check_election_timeout, check_quorum_grid, check_run_duration,
+};
 use crate::protocols::surviving_state::list_surviving_writes;
 use crate::replication::{PaxosPhase, estimate_election_time};
 use crate::run::{self, Outcome, Protocol, Simulation, Watcher};
@@ -42,7 +46,10 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let config = MultiPaxosConfig::from_settings(settings, around.nodes.unwrap_or(1), &[]);
     let mut problems = config.problems();
     problems.extend(check_quorum_grid(settings, config.quorums, config.members));
-    let needs_promises = config.quorums.min_quorum_size(PaxosPhase::One, config.members as usize) > 1;
+    let needs_promises = config
+        .quorums
+        .min_quorum_size(PaxosPhase::One, config.members as usize)
+        > 1;
     let checks_promises = needs_promises && problems.is_empty();
     if around.loses_all_messages() && needs_promises {
         let message = "no node can become leader: every message between nodes is lost";
@@ -50,11 +57,21 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     } else if checks_promises && let Some(trip) = around.min_round_trip(PREPARE_ROUND_BYTES) {
         let vote = (trip.total(), trip.find_key_with_longest_delay());
         let timeout = ("election_timeout_max", config.election_timeout_max);
-        problems.extend(check_election_timeout("leader", vote, timeout, MultiPaxosConfig::MAX_BACK_OFF));
+        problems.extend(check_election_timeout(
+            "leader",
+            vote,
+            timeout,
+            MultiPaxosConfig::MAX_BACK_OFF,
+        ));
     }
     problems.extend(around.check_recovery_time(config.max_election_timeout_after_back_off()));
     let timeout = ("election_timeout_min", config.election_timeout_min);
-    problems.extend(check_run_duration(settings, around.duration, timeout, "no node can become leader"));
+    problems.extend(check_run_duration(
+        settings,
+        around.duration,
+        timeout,
+        "no node can become leader",
+    ));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
 }
@@ -70,13 +87,28 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
     );
 
     let confirms_reads = !matches!(config.reads, ReadMode::Slot | ReadMode::Stale);
-    effects.require(confirms_reads, "with these `reads`, no leader confirms a read", [Bug::ReadsUnconfirmed]);
+    effects.require(
+        confirms_reads,
+        "with these `reads`, no leader confirms a read",
+        [Bug::ReadsUnconfirmed],
+    );
     let any_node_reads = config.reads == ReadMode::Stale;
-    effects.require_choice_of_node(any_node_reads, "only the leader serves requests: change `reads`");
+    effects.require_choice_of_node(
+        any_node_reads,
+        "only the leader serves requests: change `reads`",
+    );
 
     effects.require_member_change(MultiPaxosAdmin::COMMANDS, [Bug::ConfiguresAtOnce]);
-    effects.require(config.alpha > 1, "`alpha` is already 1", [Bug::ConfiguresAtOnce]);
-    effects.require(config.nodes > 1, "a single node sends no messages", ["snapshot_chunk"]);
+    effects.require(
+        config.alpha > 1,
+        "`alpha` is already 1",
+        [Bug::ConfiguresAtOnce],
+    );
+    effects.require(
+        config.nodes > 1,
+        "a single node sends no messages",
+        ["snapshot_chunk"],
+    );
 
     let has_spare_disks = config.quorums.max_failures(config.members as usize) > 0;
     effects.require_spare_disk(has_spare_disks);
@@ -87,25 +119,41 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
 }
 
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
-    let read_config =
-        |settings: &Settings| MultiPaxosConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
+    let read_config = |settings: &Settings| {
+        MultiPaxosConfig::from_settings(settings, scenario.nodes, &scenario.bugs)
+    };
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
-    let service = KvService { any_node_reads: config.reads == ReadMode::Stale };
+    let service = KvService {
+        any_node_reads: config.reads == ReadMode::Stale,
+    };
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings);
-        let timeouts = (config.election_timeout_min, config.max_election_timeout_after_back_off());
+        let timeouts = (
+            config.election_timeout_min,
+            config.max_election_timeout_after_back_off(),
+        );
         let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
-        let (latency, vote) =
-            (scenario.network.tail_latency(), scenario.estimate_vote_time(max_heartbeat_delay));
+        let (latency, vote) = (
+            scenario.network.tail_latency(),
+            scenario.estimate_vote_time(max_heartbeat_delay),
+        );
         estimate_election_time(4, scenario.nodes, timeouts, latency, vote)
     });
     let max_failures = config.quorums.max_failures(config.members as usize);
     // If the members can change, the quorum size is calculated for the initial members.
-    let nodes = if config.supports_member_changes() { config.members } else { config.nodes };
+    let nodes = if config.supports_member_changes() {
+        config.members
+    } else {
+        config.nodes
+    };
     Simulation::<MultiPaxos, _, _>::new(config)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            service,
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .with_monitor(SlotMonitors::new(scenario.nodes))
         .with_admin_commands(MultiPaxosAdmin::parse)
         .with_max_damaged_disks(max_failures as u32)

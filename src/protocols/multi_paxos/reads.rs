@@ -1,10 +1,12 @@
 //! Read requests that do not use the log.
 //!
-//! **Confirmed reads.** The leader sends a message to all nodes, and answers the reads when a phase-2 quorum
-//! has responded. The responses prove that no newer leader existed when the reads arrived.
+//! **Confirmed reads.** The leader sends a message to all nodes, and answers the reads when a
+//! phase-2 quorum has responded. The responses prove that no newer leader existed when the reads
+//! arrived.
 //!
-//! **Leases** (*Paxos Made Live*, §5.2). An acceptor that responds to a heartbeat promises no other ballot
-//! for `election_timeout_min`. During the lease, the leader answers reads without messages to other nodes.
+//! **Leases** (*Paxos Made Live*, §5.2). An acceptor that responds to a heartbeat promises no other
+//! ballot for `election_timeout_min`. During the lease, the leader answers reads without messages
+//! to other nodes.
 //!
 //! A new leader answers no reads until it has applied all slots of earlier leaders.
 
@@ -15,7 +17,9 @@ use crate::base::{NodeId, SimTime};
 use crate::process::Context;
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
-use crate::replication::{CommandBatch, LogResponse, PaxosPhase, StateMachine, calculate_lease_duration};
+use crate::replication::{
+    CommandBatch, LogResponse, PaxosPhase, StateMachine, calculate_lease_duration,
+};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingReads {
@@ -34,32 +38,55 @@ impl<M: StateMachine> MultiPaxos<M> {
         match (&self.role, self.config.reads) {
             (Role::Stopped, _) => {}
             (_, ReadMode::Stale) if self.is_member() => read.send_value(&self.machine, ctx),
-            (Role::Leader(_), mode) if mode != ReadMode::Stale => self.serve_read_as_leader(read, ctx),
-            _ => ctx.reply(read.client, read.id, LogResponse::NotLeader { leader: self.leader }),
+            (Role::Leader(_), mode) if mode != ReadMode::Stale => {
+                self.serve_read_as_leader(read, ctx)
+            }
+            _ => ctx.reply(
+                read.client,
+                read.id,
+                LogResponse::NotLeader {
+                    leader: self.leader,
+                },
+            ),
         }
     }
 
     fn serve_read_as_leader(&mut self, read: Read, ctx: &mut Context<Self>) {
-        let skips_round = self.has_planted_bug(Bug::ReadsUnconfirmed) || self.has_valid_lease(ctx.now());
+        let skips_round =
+            self.has_planted_bug(Bug::ReadsUnconfirmed) || self.has_valid_lease(ctx.now());
         if skips_round && self.has_applied_slots_of_earlier_leaders() {
             read.send_value(&self.machine, ctx);
             return ctx.report_moment(&moments::LEASE_READ, None);
         }
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         leader.reads.queued_reads.push(read);
         self.confirm_queued_reads(ctx);
     }
 
     /// The leader needs promises of new members, which may report commands of earlier leaders.
     fn has_applied_slots_of_earlier_leaders(&self) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
+        let Role::Leader(leader) = &self.role else {
+            return false;
+        };
         self.applied >= leader.last_inherited
-            && self.config.is_quorum(PaxosPhase::One, self.members_of_next_slot(), leader.promises.nodes)
+            && self.config.is_quorum(
+                PaxosPhase::One,
+                self.members_of_next_slot(),
+                leader.promises.nodes,
+            )
     }
 
     pub(super) fn has_valid_lease(&self, now: SimTime) -> bool {
-        let (Role::Leader(leader), ReadMode::Lease) = (&self.role, self.config.reads) else { return false };
-        let ppm = if self.has_planted_bug(Bug::LeaseIgnoresDrift) { 0 } else { self.config.drift_bound_ppm };
+        let (Role::Leader(leader), ReadMode::Lease) = (&self.role, self.config.reads) else {
+            return false;
+        };
+        let ppm = if self.has_planted_bug(Bug::LeaseIgnoresDrift) {
+            0
+        } else {
+            self.config.drift_bound_ppm
+        };
         let length = calculate_lease_duration(self.config.election_timeout_min, ppm);
         // An acceptor that has acknowledged a recent heartbeat still grants a lease.
         let is_recent = |(_, start): &&(u64, SimTime)| now.since(*start) < length;
@@ -68,14 +95,23 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     fn is_round_acknowledged_by_quorum(&self, round: u64) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
-        let has_acknowledged = |node: &NodeId| *node == self.id || leader.peers[node.index()].round >= round;
-        let acceptors = (0..self.config.nodes).map(NodeId).filter(has_acknowledged).collect();
-        self.config.is_quorum(PaxosPhase::Two, self.members_of_next_slot(), acceptors)
+        let Role::Leader(leader) = &self.role else {
+            return false;
+        };
+        let has_acknowledged =
+            |node: &NodeId| *node == self.id || leader.peers[node.index()].round >= round;
+        let acceptors = (0..self.config.nodes)
+            .map(NodeId)
+            .filter(has_acknowledged)
+            .collect();
+        self.config
+            .is_quorum(PaxosPhase::Two, self.members_of_next_slot(), acceptors)
     }
 
     pub(super) fn start_read_confirmation_round(&mut self, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let reads = &mut leader.reads;
         reads.round += 1;
         if self.config.reads == ReadMode::Lease {
@@ -88,20 +124,31 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     #[inline]
     pub(super) fn confirm_queued_reads(&mut self, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &self.role else { return };
+        let Role::Leader(leader) = &self.role else {
+            return;
+        };
         let reads = &leader.reads;
         let can_start = !reads.queued_reads.is_empty() && reads.reads_in_round.is_empty();
         if !can_start || !self.has_applied_slots_of_earlier_leaders() {
             return;
         }
         self.start_read_confirmation_round(ctx);
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let (ballot, round, reads) = (leader.ballot, leader.reads.round, &mut leader.reads);
         reads.read_round = round;
         std::mem::swap(&mut reads.queued_reads, &mut reads.reads_in_round);
         let (first, commands, chosen) = (Slot(0), CommandBatch::None, self.applied);
-        let heartbeat = Message::Accept { ballot, first, commands, chosen, round };
-        self.peers().for_each(|peer| ctx.send(peer, heartbeat.clone()));
+        let heartbeat = Message::Accept {
+            ballot,
+            first,
+            commands,
+            chosen,
+            round,
+        };
+        self.peers()
+            .for_each(|peer| ctx.send(peer, heartbeat.clone()));
         self.answer_confirmed_reads(ctx);
     }
 
@@ -111,7 +158,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             && self.is_round_acknowledged_by_quorum(leader.reads.read_round)
             && let Role::Leader(leader) = &mut self.role
         {
-            leader.reads.reads_in_round.drain(..).for_each(|read| read.send_value(&self.machine, ctx));
+            leader
+                .reads
+                .reads_in_round
+                .drain(..)
+                .for_each(|read| read.send_value(&self.machine, ctx));
         }
         self.confirm_queued_reads(ctx);
     }

@@ -1,16 +1,18 @@
 //! The replica applies chosen commands in log order, and fetches missing commands.
 //!
-//! Every `Accept` message contains the last slot that the leader has applied. All slots up to the applied
-//! slot are chosen. If the replica has not accepted the command of a chosen slot in the leader's ballot, it
-//! fetches the command.
+//! Every `Accept` message contains the last slot that the leader has applied. All slots up to the
+//! applied slot are chosen. If the replica has not accepted the command of a chosen slot in the
+//! leader's ballot, it fetches the command.
 //!
-//! **Snapshots** (*Paxos Made Live*, §5.5). A snapshot and the remaining log replace the journal in one
-//! atomic write. Accepted commands after the snapshot stay in the log, because they may already be chosen.
+//! **Snapshots** (*Paxos Made Live*, §5.5). A snapshot and the remaining log replace the journal in
+//! one atomic write. Accepted commands after the snapshot stay in the log, because they may already
+//! be chosen.
 
 use std::sync::Arc;
 
 use super::{
-    Bug, Command, DiskRecord, Membership, Message, MessageOf, MultiPaxos, Role, Slot, SlotLog, Timer,
+    Bug, Command, DiskRecord, Membership, Message, MessageOf, MultiPaxos, Role, Slot, SlotLog,
+    Timer,
 };
 use crate::base::{NodeId, SimDuration};
 use crate::monitor::SlotEvent;
@@ -22,7 +24,8 @@ use crate::replication::{
     self, Ballot, CommandBatch, KvMachine, LogResponse, SnapshotTransfer, StateMachine,
 };
 
-/// The response to a `Fetch` is a single message, because reordered messages would cause repeated fetches.
+/// The response to a `Fetch` is a single message, because reordered messages would cause repeated
+/// fetches.
 pub(super) const MAX_FETCHED: usize = 256;
 const MAX_FETCHES: u32 = 3;
 
@@ -34,7 +37,8 @@ pub(super) struct CatchUpState<M> {
     /// The last applied slot and the received snapshot bytes at the time of the latest fetch.
     progress: (Slot, Option<(Slot, u64)>),
     fetches: u32,
-    /// The receiver and the snapshot of each unfinished transfer, even if the node has a newer snapshot.
+    /// The receiver and the snapshot of each unfinished transfer, even if the node has a newer
+    /// snapshot.
     outgoing_snapshots: Vec<(NodeId, Arc<Snapshot<M>>)>,
 }
 
@@ -61,7 +65,12 @@ pub struct SnapshotMetadata {
 impl<M: StateMachine> MultiPaxos<M> {
     /// The leader of `ballot` has applied all slots up to `chosen`.
     #[inline]
-    pub(super) fn learn_chosen_slots(&mut self, chosen: Slot, ballot: Ballot, ctx: &mut Context<Self>) {
+    pub(super) fn learn_chosen_slots(
+        &mut self,
+        chosen: Slot,
+        ballot: Ballot,
+        ctx: &mut Context<Self>,
+    ) {
         if chosen <= self.applied {
             return;
         }
@@ -69,7 +78,9 @@ impl<M: StateMachine> MultiPaxos<M> {
             let accepted = self.log.command_in_slot(self.applied.next());
             match accepted.filter(|(accepted, _)| *accepted == ballot) {
                 Some((_, command)) => _ = self.apply(&command, ctx),
-                None if self.has_planted_bug(Bug::AppliesPastGaps) => self.applied = self.applied.next(),
+                None if self.has_planted_bug(Bug::AppliesPastGaps) => {
+                    self.applied = self.applied.next()
+                }
                 None => break,
             }
         }
@@ -83,10 +94,18 @@ impl<M: StateMachine> MultiPaxos<M> {
     ) -> Option<LogResponse<M::Answer>> {
         self.applied = self.applied.next();
         if let Command::Configure(members) = *command {
-            let alpha = if self.has_planted_bug(Bug::ConfiguresAtOnce) { 1 } else { self.config.alpha };
-            self.membership.schedule_membership_change(Slot(self.applied.0 + alpha), members);
+            let alpha = if self.has_planted_bug(Bug::ConfiguresAtOnce) {
+                1
+            } else {
+                self.config.alpha
+            };
+            self.membership
+                .schedule_membership_change(Slot(self.applied.0 + alpha), members);
         }
-        let response = command.apply(&mut self.machine, self.config.bugs.has_bug(Bug::RepeatsCommands));
+        let response = command.apply(
+            &mut self.machine,
+            self.config.bugs.has_bug(Bug::RepeatsCommands),
+        );
         self.membership.discard_former_members(self.applied);
         if ctx.has_monitors() {
             let (slot, value) = (self.applied.0, command.digest());
@@ -97,9 +116,21 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// The replica delays the fetch, because missing commands may still arrive.
-    pub(super) fn schedule_slot_fetch(&mut self, chosen: Slot, source: NodeId, ctx: &mut Context<Self>) {
-        let is_scheduled = self.catch_up.source.is_some_and(|(known, _)| known > self.applied);
-        if self.catch_up.source.is_none_or(|(known, _)| chosen >= known) {
+    pub(super) fn schedule_slot_fetch(
+        &mut self,
+        chosen: Slot,
+        source: NodeId,
+        ctx: &mut Context<Self>,
+    ) {
+        let is_scheduled = self
+            .catch_up
+            .source
+            .is_some_and(|(known, _)| known > self.applied);
+        if self
+            .catch_up
+            .source
+            .is_none_or(|(known, _)| chosen >= known)
+        {
             self.catch_up.source = Some((chosen, source));
         }
         if !is_scheduled {
@@ -109,33 +140,64 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn fetch_missing_slots(&mut self, ctx: &mut Context<Self>) {
-        let Some((_, source)) = self.catch_up.source.filter(|(chosen, _)| *chosen > self.applied) else {
+        let Some((_, source)) = self
+            .catch_up
+            .source
+            .filter(|(chosen, _)| *chosen > self.applied)
+        else {
             return self.catch_up.source = None;
         };
-        let source = self.catch_up.incoming.map_or(source, |incoming| incoming.sender);
+        let source = self
+            .catch_up
+            .incoming
+            .map_or(source, |incoming| incoming.sender);
         let arrived = self.received_snapshot_bytes();
         let has_progress = self.catch_up.progress != (self.applied, arrived);
-        self.catch_up.fetches = if has_progress { 1 } else { self.catch_up.fetches + 1 };
+        self.catch_up.fetches = if has_progress {
+            1
+        } else {
+            self.catch_up.fetches + 1
+        };
         self.catch_up.progress = (self.applied, arrived);
-        ctx.send(source, Message::Fetch { chosen: self.applied, arrived });
+        ctx.send(
+            source,
+            Message::Fetch {
+                chosen: self.applied,
+                arrived,
+            },
+        );
         ctx.set_timer(Timer::Fetch, self.config.heartbeat_interval * 2);
     }
 
-    /// After several fetches without progress, the replica waits until a node reports chosen slots again.
+    /// After several fetches without progress, the replica waits until a node reports chosen slots
+    /// again.
     pub(super) fn on_fetch_timeout(&mut self, ctx: &mut Context<Self>) {
         let has_progress = self.catch_up.progress != (self.applied, self.received_snapshot_bytes());
         if !has_progress && self.catch_up.fetches >= MAX_FETCHES {
-            (self.catch_up.source, self.catch_up.incoming, self.catch_up.fetches) = (None, None, 0);
+            (
+                self.catch_up.source,
+                self.catch_up.incoming,
+                self.catch_up.fetches,
+            ) = (None, None, 0);
         }
         self.fetch_missing_slots(ctx);
     }
 
     fn received_snapshot_bytes(&self) -> Option<(Slot, u64)> {
-        self.catch_up.incoming.map(|incoming| (Slot(incoming.last), incoming.received))
+        self.catch_up
+            .incoming
+            .map(|incoming| (Slot(incoming.last), incoming.received))
     }
 
-    pub(super) fn on_fetch_request(&mut self, to: NodeId, request: &MessageOf<M>, ctx: &mut Context<Self>) {
-        let Message::Fetch { chosen, arrived } = *request else { return };
+    pub(super) fn on_fetch_request(
+        &mut self,
+        to: NodeId,
+        request: &MessageOf<M>,
+        ctx: &mut Context<Self>,
+    ) {
+        let Message::Fetch { chosen, arrived } = *request else {
+            return;
+        };
         if chosen < self.log.base {
             return self.send_snapshot_piece(to, arrived, ctx);
         }
@@ -143,7 +205,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         let commands = self.log.commands_in_slots(first, self.applied, MAX_FETCHED);
         if !commands.is_empty() {
             let commands = CommandBatch::from(commands.as_slice());
-            ctx.send(to, Message::Chosen { first, commands, chosen: self.applied });
+            ctx.send(
+                to,
+                Message::Chosen {
+                    first,
+                    commands,
+                    chosen: self.applied,
+                },
+            );
         }
     }
 
@@ -153,7 +222,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         message: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::Chosen { first, ref commands, chosen } = *message else { return };
+        let Message::Chosen {
+            first,
+            ref commands,
+            chosen,
+        } = *message
+        else {
+            return;
+        };
         if matches!(self.role, Role::Leader(_)) {
             if chosen > self.applied {
                 self.step_down_and_catch_up(chosen, from, ctx);
@@ -163,11 +239,18 @@ impl<M: StateMachine> MultiPaxos<M> {
         if chosen > self.applied && (commands.is_empty() || first > self.applied.next()) {
             return self.schedule_slot_fetch(chosen, from, ctx);
         }
-        let mut applied = (first.0..=self.applied.0).map(Slot).zip(commands.as_slice());
+        let mut applied = (first.0..=self.applied.0)
+            .map(Slot)
+            .zip(commands.as_slice());
         let is_equal = |(slot, command): (Slot, &Command<M::Command>)| {
-            self.log.command_in_slot(slot).is_none_or(|(_, known)| known == *command)
+            self.log
+                .command_in_slot(slot)
+                .is_none_or(|(_, known)| known == *command)
         };
-        assert!(applied.all(is_equal), "at most one command is chosen for a slot");
+        assert!(
+            applied.all(is_equal),
+            "at most one command is chosen for a slot"
+        );
         let new = commands.skip(self.applied.next().entries_since(first) as usize);
         if new.is_empty() {
             return;
@@ -176,16 +259,29 @@ impl<M: StateMachine> MultiPaxos<M> {
         for (i, command) in new.as_slice().iter().enumerate() {
             let slot = first.advance_by(i);
             self.store_chosen_command(slot, command.clone());
-            ctx.observe(SlotEvent::Learned { slot: slot.0, value: command.digest() });
+            ctx.observe(SlotEvent::Learned {
+                slot: slot.0,
+                value: command.digest(),
+            });
             self.apply(command, ctx);
         }
-        ctx.write(DiskRecord::Learn { first, commands: new, chosen: self.applied });
+        ctx.write(DiskRecord::Learn {
+            first,
+            commands: new,
+            chosen: self.applied,
+        });
         self.continue_catch_up(from, chosen, ctx);
     }
 
     pub(super) fn store_chosen_command(&mut self, slot: Slot, command: Command<M::Command>) {
-        assert!(slot > self.applied, "the command of an applied slot never changes");
-        let ballot = self.log.command_in_slot(slot).map_or(Ballot::NONE, |(ballot, _)| ballot);
+        assert!(
+            slot > self.applied,
+            "the command of an applied slot never changes"
+        );
+        let ballot = self
+            .log
+            .command_in_slot(slot)
+            .map_or(Ballot::NONE, |(ballot, _)| ballot);
         self.log.store_command(slot, ballot, command);
     }
 
@@ -195,8 +291,12 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.catch_up.source = Some((chosen, from));
         }
         if let Role::Candidate(candidacy) = &mut self.role {
-            candidacy.promises.accepted.retain(|slot, _| *slot > self.applied);
-            // A candidate that receives missing commands restarts its election timer, and keeps its ballot.
+            candidacy
+                .promises
+                .accepted
+                .retain(|slot, _| *slot > self.applied);
+            // A candidate that receives missing commands restarts its election timer, and keeps its
+            // ballot.
             self.arm_election_timer(ctx);
             self.try_to_become_leader(ctx);
         }
@@ -207,12 +307,22 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     pub(super) fn announce_chosen_slots(&self, node: NodeId, ctx: &mut Context<Self>) {
         let (first, chosen) = (self.applied.next(), self.applied);
-        ctx.send(node, Message::Chosen { first, commands: CommandBatch::None, chosen });
+        ctx.send(
+            node,
+            Message::Chosen {
+                first,
+                commands: CommandBatch::None,
+                chosen,
+            },
+        );
     }
 
     #[inline]
     pub(super) fn take_snapshot_if_due(&mut self, ctx: &mut Context<Self>) {
-        let last = self.snapshot.as_ref().map_or(Slot(0), |snapshot| snapshot.covers.last);
+        let last = self
+            .snapshot
+            .as_ref()
+            .map_or(Slot(0), |snapshot| snapshot.covers.last);
         let is_due = self.applied.entries_since(last) >= self.config.snapshot_after;
         if is_due && self.journal_rewrite.is_none() {
             self.take_snapshot(ctx);
@@ -221,31 +331,57 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     #[cold]
     fn take_snapshot(&mut self, ctx: &mut Context<Self>) {
-        let covers = SnapshotMetadata { last: self.applied, membership: self.membership.clone() };
+        let covers = SnapshotMetadata {
+            last: self.applied,
+            membership: self.membership.clone(),
+        };
         let covers_bytes = 24 + self.membership.history.len() as u64 * 16;
-        self.snapshot = Some(Arc::new(Snapshot::new(covers, covers_bytes, self.machine.create_snapshot())));
-        self.log.remove_slots_up_to(Slot(self.applied.0.saturating_sub(self.config.snapshot_keep)));
+        self.snapshot = Some(Arc::new(Snapshot::new(
+            covers,
+            covers_bytes,
+            self.machine.create_snapshot(),
+        )));
+        self.log.remove_slots_up_to(Slot(
+            self.applied.0.saturating_sub(self.config.snapshot_keep),
+        ));
         self.rewrite_journal(ctx);
         ctx.report_moment(&moments::COMPACTED, None);
     }
 
     fn rewrite_journal(&mut self, ctx: &mut Context<Self>) {
-        let Some(snapshot) = self.snapshot.clone() else { return };
+        let Some(snapshot) = self.snapshot.clone() else {
+            return;
+        };
         let (base, chosen) = (self.log.base, self.applied);
-        let promise = DiskRecord::Promise { ballot: self.promised };
-        let kept = DiskRecord::Kept { accepted: self.log.proposals_after_slot(base).collect(), chosen };
+        let promise = DiskRecord::Promise {
+            ballot: self.promised,
+        };
+        let kept = DiskRecord::Kept {
+            accepted: self.log.proposals_after_slot(base).collect(),
+            chosen,
+        };
         let ticket = ctx.compact(vec![promise, DiskRecord::Snapshot { snapshot, base }, kept]);
         self.journal_rewrite = Some(ticket);
     }
 
     #[cold]
-    fn send_snapshot_piece(&mut self, to: NodeId, arrived: Option<(Slot, u64)>, ctx: &mut Context<Self>) {
+    fn send_snapshot_piece(
+        &mut self,
+        to: NodeId,
+        arrived: Option<(Slot, u64)>,
+        ctx: &mut Context<Self>,
+    ) {
         let Some(latest) = &self.snapshot else { return };
         let sending = &mut self.catch_up.outgoing_snapshots;
         let started = arrived.and_then(|(last, received)| {
-            let unfinished = sending.iter().filter(|(node, _)| *node == to).map(|(_, snapshot)| snapshot);
+            let unfinished = sending
+                .iter()
+                .filter(|(node, _)| *node == to)
+                .map(|(_, snapshot)| snapshot);
             // If the last piece of the latest snapshot is lost, the node sends the piece again.
-            let snapshot = unfinished.chain([latest]).find(|snapshot| snapshot.covers.last == last)?;
+            let snapshot = unfinished
+                .chain([latest])
+                .find(|snapshot| snapshot.covers.last == last)?;
             Some((snapshot.clone(), received))
         });
         let (snapshot, offset) = started.unwrap_or_else(|| (latest.clone(), 0));
@@ -254,7 +390,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         if offset + u64::from(length) < snapshot.size {
             sending.push((to, snapshot.clone()));
         }
-        ctx.send(to, Message::Piece { snapshot, offset, length });
+        ctx.send(
+            to,
+            Message::Piece {
+                snapshot,
+                offset,
+                length,
+            },
+        );
     }
 
     pub(super) fn on_snapshot_piece(
@@ -263,15 +406,27 @@ impl<M: StateMachine> MultiPaxos<M> {
         message: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::Piece { ref snapshot, offset, length } = *message else { return };
-        // A leader learns new slots only from its own proposals, and needs no snapshots from other nodes.
+        let Message::Piece {
+            ref snapshot,
+            offset,
+            length,
+        } = *message
+        else {
+            return;
+        };
+        // A leader learns new slots only from its own proposals, and needs no snapshots from other
+        // nodes.
         if snapshot.covers.last <= self.applied || matches!(self.role, Role::Leader(_)) {
             return self.catch_up.incoming = None;
         }
         let id = (snapshot.covers.last.0, from);
-        let started = self.catch_up.incoming.filter(|known| (known.last, known.sender) == id);
+        let started = self
+            .catch_up
+            .incoming
+            .filter(|known| (known.last, known.sender) == id);
         let before = started.map_or(0, |known| known.received);
-        let received = SnapshotTransfer::receive_piece(&mut self.catch_up.incoming, id, (offset, length));
+        let received =
+            SnapshotTransfer::receive_piece(&mut self.catch_up.incoming, id, (offset, length));
         if received >= snapshot.size {
             self.catch_up.incoming = None;
             if self.has_planted_bug(Bug::SnapshotDropsAccepted) {
@@ -298,20 +453,28 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     pub(super) fn emit_restored_event(&self, ctx: &mut Context<Self>) {
-        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else { return };
+        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else {
+            return;
+        };
         let state = state_digest(&self.machine, &self.membership.latest_members());
-        ctx.observe(SlotEvent::Restored { slot: snapshot.covers.last.0, state });
+        ctx.observe(SlotEvent::Restored {
+            slot: snapshot.covers.last.0,
+            state,
+        });
     }
 }
 
-/// If a command is chosen, the accepted command with the highest ballot is that command (*Paxos Made Simple*, P2).
+/// If a command is chosen, the accepted command with the highest ballot is that command (*Paxos
+/// Made Simple*, P2).
 impl<M: StateMachine> ReplicatedLog for MultiPaxos<M> {
     type Machine = M;
 
     fn find_surviving_machine(nodes: &[&Self]) -> Option<M> {
         let furthest = nodes.iter().max_by_key(|node| node.applied)?;
         let find_command = |slot| {
-            let accepted = nodes.iter().filter_map(|node| node.log.command_in_slot(slot));
+            let accepted = nodes
+                .iter()
+                .filter_map(|node| node.log.command_in_slot(slot));
             accepted.max_by_key(|(ballot, _)| *ballot)
         };
 

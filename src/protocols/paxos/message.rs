@@ -5,23 +5,53 @@ use crate::replication::{Ballot, payload_sizes};
 
 pub type InstanceId = u32;
 
-/// `Prepare` and `Promise` are phase 1 of *Paxos Made Simple* (§2.2). `Accept` and `Accepted` are phase 2.
-/// An acceptor sends `Nack` if it has promised a higher ballot. `Learn` reports the decision.
+/// `Prepare` and `Promise` are phase 1 of *Paxos Made Simple* (§2.2). `Accept` and `Accepted` are
+/// phase 2. An acceptor sends `Nack` if it has promised a higher ballot. `Learn` reports the
+/// decision.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Message {
-    Prepare { instance: InstanceId, ballot: Ballot },
-    Promise { instance: InstanceId, ballot: Ballot, accepted: Option<(Ballot, i64)> },
-    Accept { instance: InstanceId, ballot: Ballot, value: i64 },
-    Accepted { instance: InstanceId, ballot: Ballot, value: i64 },
-    Nack { instance: InstanceId, ballot: Ballot, promised: Ballot },
-    Learn { instance: InstanceId, value: i64 },
+    Prepare {
+        instance: InstanceId,
+        ballot: Ballot,
+    },
+    Promise {
+        instance: InstanceId,
+        ballot: Ballot,
+        accepted: Option<(Ballot, i64)>,
+    },
+    Accept {
+        instance: InstanceId,
+        ballot: Ballot,
+        value: i64,
+    },
+    Accepted {
+        instance: InstanceId,
+        ballot: Ballot,
+        value: i64,
+    },
+    Nack {
+        instance: InstanceId,
+        ballot: Ballot,
+        promised: Ballot,
+    },
+    Learn {
+        instance: InstanceId,
+        value: i64,
+    },
 }
 
 /// An acceptor also promises each ballot in which it accepts a value.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum DiskRecord {
-    Promised { instance: InstanceId, ballot: Ballot },
-    Accepted { instance: InstanceId, ballot: Ballot, value: i64 },
+    Promised {
+        instance: InstanceId,
+        ballot: Ballot,
+    },
+    Accepted {
+        instance: InstanceId,
+        ballot: Ballot,
+        value: i64,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -36,8 +66,17 @@ pub enum PaxosResponse {
 }
 
 impl Message {
-    pub const KINDS: &'static [&'static str] =
-        &["Prepare", "Promise", "Accept", "Accepted", "Nack", "Learn", "Propose", "Decided", "NotProposer"];
+    pub const KINDS: &'static [&'static str] = &[
+        "Prepare",
+        "Promise",
+        "Accept",
+        "Accepted",
+        "Nack",
+        "Learn",
+        "Propose",
+        "Decided",
+        "NotProposer",
+    ];
 }
 
 const PREPARE_BYTES: u32 = 13;

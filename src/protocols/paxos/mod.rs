@@ -1,8 +1,9 @@
-//! Single-decree Paxos (Lamport, *The Part-Time Parliament*, 1998; *Paxos Made Simple*, 2001) with flexible
-//! quorums (Howard, Malkhi and Spiegelman, *Flexible Paxos*, 2016).
+//! Single-decree Paxos (Lamport, *The Part-Time Parliament*, 1998; *Paxos Made Simple*, 2001) with
+//! flexible quorums (Howard, Malkhi and Spiegelman, *Flexible Paxos*, 2016).
 //!
-//! Each key is a separate instance of Paxos. A client proposes a value, and receives the decision. Competing
-//! proposers back off for a random time (van Renesse and Altinbuken, *Paxos Made Moderately Complex*, 2015).
+//! Each key is a separate instance of Paxos. A client proposes a value, and receives the decision.
+//! Competing proposers back off for a random time (van Renesse and Altinbuken, *Paxos Made
+//! Moderately Complex*, 2015).
 
 pub mod config;
 pub mod message;

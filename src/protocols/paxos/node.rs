@@ -5,7 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
 
-use super::{Bug, DiskRecord, InstanceId, Message, PaxosConfig, PaxosRequest, PaxosResponse, VoteReceivers};
+use super::{
+    Bug, DiskRecord, InstanceId, Message, PaxosConfig, PaxosRequest, PaxosResponse, VoteReceivers,
+};
 use crate::base::{
     ClientId, Damaged, DiskError, Draw, HashTable, JournalId, NodeId, SimDuration, SimTime, Ticket,
 };
@@ -60,8 +62,13 @@ struct Proposal {
 /// Of the accepted proposals that acceptors reported, `adopted` has the highest ballot.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum BallotStage {
-    Preparing { promised: NodeSet, adopted: Option<(Ballot, i64)> },
-    Accepting { value: i64 },
+    Preparing {
+        promised: NodeSet,
+        adopted: Option<(Ballot, i64)>,
+    },
+    Accepting {
+        value: i64,
+    },
     BackingOff,
 }
 
@@ -105,15 +112,33 @@ impl Process for Paxos {
             _ if !self.has_intact_disk => {}
             Message::Prepare { instance, ballot } => self.on_prepare(from, instance, ballot, ctx),
             Message::Promise { .. } => self.on_promise(from, message, ctx),
-            Message::Accept { instance, ballot, value } => {
+            Message::Accept {
+                instance,
+                ballot,
+                value,
+            } => {
                 if let Some(value) = self.decided_value(instance) {
                     return ctx.send(from, Message::Learn { instance, value });
                 }
                 let Acceptor { promised, accepted } = *self.acceptor(instance);
                 if ballot < promised && !self.config.bugs.has_bug(Bug::AcceptsBelowPromise) {
-                    ctx.send(from, Message::Nack { instance, ballot, promised });
+                    ctx.send(
+                        from,
+                        Message::Nack {
+                            instance,
+                            ballot,
+                            promised,
+                        },
+                    );
                 } else if accepted == Some((ballot, value)) {
-                    ctx.send(from, Message::Accepted { instance, ballot, value });
+                    ctx.send(
+                        from,
+                        Message::Accepted {
+                            instance,
+                            ballot,
+                            value,
+                        },
+                    );
                 } else {
                     self.accept_value(instance, ballot, value, ctx);
                     self.restart_back_off_timer(instance, ballot, ctx);
@@ -121,7 +146,11 @@ impl Process for Paxos {
                 }
             }
             Message::Accepted { .. } => self.on_accepted(from, message, ctx),
-            Message::Nack { instance, ballot, promised } => self.on_nack(instance, ballot, promised, ctx),
+            Message::Nack {
+                instance,
+                ballot,
+                promised,
+            } => self.on_nack(instance, ballot, promised, ctx),
             Message::Learn { instance, value } => self.learn_decision(instance, value, ctx),
         }
     }
@@ -129,22 +158,38 @@ impl Process for Paxos {
     fn on_timer(&mut self, Timer::Proposal(instance): Timer, ctx: &mut Context<Self>) {
         // With a constant interval, resent messages could accumulate on a slow FIFO link.
         let max_interval = self.config.resend_after.max(self.config.backoff_max);
-        let Some(proposal) = self.proposals.get_mut(&instance) else { return };
+        let Some(proposal) = self.proposals.get_mut(&instance) else {
+            return;
+        };
         proposal.resend_after = (proposal.resend_after * 2).min(max_interval);
         let (ballot, resend_after) = (proposal.ballot, proposal.resend_after);
         let (responded, message) = match proposal.stage {
             BallotStage::BackingOff => return self.start_ballot(instance, ctx),
-            BallotStage::Preparing { promised, .. } => (promised, Message::Prepare { instance, ballot }),
+            BallotStage::Preparing { promised, .. } => {
+                (promised, Message::Prepare { instance, ballot })
+            }
             BallotStage::Accepting { value } => (
                 self.nodes_that_accepted_ballot(instance, ballot),
-                Message::Accept { instance, ballot, value },
+                Message::Accept {
+                    instance,
+                    ballot,
+                    value,
+                },
             ),
         };
-        self.peers().filter(|node| !responded.contains(*node)).for_each(|node| ctx.send(node, message));
+        self.peers()
+            .filter(|node| !responded.contains(*node))
+            .for_each(|node| ctx.send(node, message));
         ctx.set_timer(Timer::Proposal(instance), resend_after);
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, input: PaxosRequest, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        input: PaxosRequest,
+        ctx: &mut Context<Self>,
+    ) {
         let PaxosRequest::Propose { instance, value } = input;
         if !self.has_intact_disk {
             return;
@@ -161,27 +206,52 @@ impl Process for Paxos {
         } else {
             let (ballot, stage) = (Ballot::NONE, BallotStage::BackingOff);
             let (requests, resend_after) = (vec![(client, id)], self.config.resend_after);
-            let proposal = Proposal { value, requests, ballot, highest_ballot: ballot, resend_after, stage };
+            let proposal = Proposal {
+                value,
+                requests,
+                ballot,
+                highest_ballot: ballot,
+                resend_after,
+                stage,
+            };
             self.proposals.insert(instance, proposal);
             self.start_ballot(instance, ctx);
         }
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         if result.is_err() && !self.config.bugs.has_bug(Bug::IgnoresFailedSync) {
             // After a failed write, only a restart shows which promises the disk contains.
             return self.stop_node(ctx);
         }
-        while let Some((ticket, vote)) = self.own_votes.front().copied().filter(|vote| vote.0 <= write) {
+        while let Some((ticket, vote)) = self
+            .own_votes
+            .front()
+            .copied()
+            .filter(|vote| vote.0 <= write)
+        {
             self.own_votes.pop_front();
-            assert!(ticket == write, "the writes of a journal become durable in order");
+            assert!(
+                ticket == write,
+                "the writes of a journal become durable in order"
+            );
             self.on_message(self.id, vote, ctx);
         }
     }
 
     fn leads(&self) -> Option<u64> {
-        let is_prepared = |proposal: &&Proposal| matches!(proposal.stage, BallotStage::Accepting { .. });
-        self.proposals.values().filter(is_prepared).map(|proposal| proposal.ballot.0).max()
+        let is_prepared =
+            |proposal: &&Proposal| matches!(proposal.stage, BallotStage::Accepting { .. });
+        self.proposals
+            .values()
+            .filter(is_prepared)
+            .map(|proposal| proposal.ballot.0)
+            .max()
     }
 
     fn abstract_state(&self, _: SimTime) -> AbstractState {
@@ -198,19 +268,40 @@ impl Process for Paxos {
 
     /// Faults must spare a majority of all nodes, and a majority of the proposers.
     fn electorates(&self) -> Vec<Vec<NodeId>> {
-        let PaxosConfig { nodes, proposers, .. } = self.config;
-        let sets = if proposers < nodes { vec![nodes, proposers] } else { Vec::new() };
-        sets.into_iter().map(|count| NodeSet::from_node_count(count).iter(nodes).collect()).collect()
+        let PaxosConfig {
+            nodes, proposers, ..
+        } = self.config;
+        let sets = if proposers < nodes {
+            vec![nodes, proposers]
+        } else {
+            Vec::new()
+        };
+        sets.into_iter()
+            .map(|count| NodeSet::from_node_count(count).iter(nodes).collect())
+            .collect()
     }
 
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
-        let PaxosConfig { nodes, proposers, quorums, .. } = available.first()?.1.config;
+        let PaxosConfig {
+            nodes,
+            proposers,
+            quorums,
+            ..
+        } = available.first()?.1.config;
         let up: NodeSet = available.iter().map(|(id, _)| *id).collect();
         let first = |count: u32| NodeSet::from_node_count(count).iter(nodes).collect();
         let acceptors = quorums.min_available_nodes(NodeSet::from_node_count(nodes), up);
         Some(vec![
-            Quorum { role: "acceptors", members: first(nodes), needed: acceptors },
-            Quorum { role: "proposers", members: first(proposers), needed: 1 },
+            Quorum {
+                role: "acceptors",
+                members: first(nodes),
+                needed: acceptors,
+            },
+            Quorum {
+                role: "proposers",
+                members: first(proposers),
+                needed: 1,
+            },
         ])
     }
 
@@ -219,42 +310,63 @@ impl Process for Paxos {
         let ballot = proposal.ballot;
         let stage = match proposal.stage {
             BallotStage::Preparing { promised, .. } => {
-                format!("requests promises in ballot {ballot:?} and has received promises of {promised:?}")
+                format!(
+                    "requests promises in ballot {ballot:?} and has received promises of \
+                     {promised:?}"
+                )
             }
             BallotStage::Accepting { .. } => {
                 let voters = self.nodes_that_accepted_ballot(*instance, ballot);
                 format!("proposes in ballot {ballot:?}, which {voters:?} have accepted")
             }
-            BallotStage::BackingOff => format!("backs off from ballot {:?}", proposal.highest_ballot),
+            BallotStage::BackingOff => {
+                format!("backs off from ballot {:?}", proposal.highest_ballot)
+            }
         };
         let more = self.proposals.len() - 1;
-        let more = if more == 0 { String::new() } else { format!(" (and {more} more proposals)") };
+        let more = if more == 0 {
+            String::new()
+        } else {
+            format!(" (and {more} more proposals)")
+        };
         Some(format!("{stage} for instance {instance}{more}"))
     }
 }
 
 impl Paxos {
     pub fn decided_value(&self, instance: InstanceId) -> Option<i64> {
-        self.learners.get(&instance).and_then(|learner| learner.decided)
+        self.learners
+            .get(&instance)
+            .and_then(|learner| learner.decided)
     }
 
     fn peers(&self) -> impl Iterator<Item = NodeId> + use<> {
-        NodeSet::from_node_count(self.config.nodes).without_node(self.id).iter(self.config.nodes)
+        NodeSet::from_node_count(self.config.nodes)
+            .without_node(self.id)
+            .iter(self.config.nodes)
     }
 
-    /// Returns false if a record is corrupt: the node may have lost a promise or a vote, and must stop.
-    fn recover(&mut self, records: Vec<Result<DiskRecord, Damaged>>, ctx: &mut Context<Self>) -> bool {
+    /// Returns false if a record is corrupt: the node may have lost a promise or a vote, and must
+    /// stop.
+    fn recover(
+        &mut self,
+        records: Vec<Result<DiskRecord, Damaged>>,
+        ctx: &mut Context<Self>,
+    ) -> bool {
         let mut instances = BTreeSet::new();
         for record in records {
             let record = match record {
                 Ok(record) => record,
-                // A node reports only durable records to other nodes, so a torn record was never reported.
+                // A node reports only durable records to other nodes, so a torn record was never
+                // reported.
                 Err(Damaged::Torn) => continue,
                 Err(Damaged::Corrupt) if self.config.bugs.has_bug(Bug::IgnoresDamage) => continue,
                 Err(Damaged::Corrupt) => return false,
             };
-            let (DiskRecord::Promised { instance, ballot } | DiskRecord::Accepted { instance, ballot, .. }) =
-                record;
+            let (DiskRecord::Promised { instance, ballot }
+            | DiskRecord::Accepted {
+                instance, ballot, ..
+            }) = record;
             let acceptor = self.acceptor(instance);
             acceptor.promised = acceptor.promised.max(ballot);
             if let DiskRecord::Accepted { value, .. } = record {
@@ -263,10 +375,17 @@ impl Paxos {
             instances.insert(instance);
         }
         for instance in instances {
-            let Acceptor { promised: ballot, accepted } = *self.acceptor(instance);
+            let Acceptor {
+                promised: ballot,
+                accepted,
+            } = *self.acceptor(instance);
             let slot = u64::from(instance);
             ctx.observe(match accepted.filter(|(accepted, _)| *accepted == ballot) {
-                Some((_, value)) => SlotEvent::Accepted { slot, ballot, value: value as u64 },
+                Some((_, value)) => SlotEvent::Accepted {
+                    slot,
+                    ballot,
+                    value: value as u64,
+                },
                 None => SlotEvent::Promised { slot, ballot },
             });
         }
@@ -276,53 +395,105 @@ impl Paxos {
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         self.has_intact_disk = false;
         let proposals = std::mem::take(&mut self.proposals);
-        proposals.into_keys().for_each(|instance| ctx.cancel_timer(Timer::Proposal(instance)));
+        proposals
+            .into_keys()
+            .for_each(|instance| ctx.cancel_timer(Timer::Proposal(instance)));
         self.own_votes.clear();
-        ctx.observe(SlotEvent::Role { role: Role::Stopped, ballot: Ballot::NONE });
+        ctx.observe(SlotEvent::Role {
+            role: Role::Stopped,
+            ballot: Ballot::NONE,
+        });
     }
 
     fn acceptor(&mut self, instance: InstanceId) -> &mut Acceptor {
-        self.acceptors.get_or_insert_with(instance, Acceptor::default)
+        self.acceptors
+            .get_or_insert_with(instance, Acceptor::default)
     }
 
     pub(super) fn promised_ballot(&self, instance: InstanceId) -> Ballot {
-        self.acceptors.get(&instance).map_or(Ballot::NONE, |acceptor| acceptor.promised)
+        self.acceptors
+            .get(&instance)
+            .map_or(Ballot::NONE, |acceptor| acceptor.promised)
     }
 
-    fn on_prepare(&mut self, from: NodeId, instance: InstanceId, ballot: Ballot, ctx: &mut Context<Self>) {
+    fn on_prepare(
+        &mut self,
+        from: NodeId,
+        instance: InstanceId,
+        ballot: Ballot,
+        ctx: &mut Context<Self>,
+    ) {
         if let Some(value) = self.decided_value(instance) {
             return ctx.send(from, Message::Learn { instance, value });
         }
         let acceptor = self.acceptor(instance);
         let Acceptor { promised, accepted } = *acceptor;
         if ballot < promised {
-            return ctx.send(from, Message::Nack { instance, ballot, promised });
+            return ctx.send(
+                from,
+                Message::Nack {
+                    instance,
+                    ballot,
+                    promised,
+                },
+            );
         }
         let is_earlier = accepted.is_none_or(|(accepted, _)| accepted <= ballot);
-        assert!(is_earlier, "a promise reports only proposals accepted in its ballot or a lower one");
+        assert!(
+            is_earlier,
+            "a promise reports only proposals accepted in its ballot or a lower one"
+        );
         if ballot > promised {
             acceptor.promised = ballot;
             if !self.config.bugs.has_bug(Bug::PromiseNotPersisted) {
                 ctx.persist(DiskRecord::Promised { instance, ballot });
             }
-            ctx.observe(SlotEvent::Promised { slot: instance.into(), ballot });
+            ctx.observe(SlotEvent::Promised {
+                slot: instance.into(),
+                ballot,
+            });
             self.restart_back_off_timer(instance, ballot, ctx);
             ctx.report_moment(&moments::VOTED, Some(from));
         }
-        ctx.send(from, Message::Promise { instance, ballot, accepted });
+        ctx.send(
+            from,
+            Message::Promise {
+                instance,
+                ballot,
+                accepted,
+            },
+        );
     }
 
-    fn accept_value(&mut self, instance: InstanceId, ballot: Ballot, value: i64, ctx: &mut Context<Self>) {
+    fn accept_value(
+        &mut self,
+        instance: InstanceId,
+        ballot: Ballot,
+        value: i64,
+        ctx: &mut Context<Self>,
+    ) {
         let acceptor = self.acceptor(instance);
         acceptor.promised = acceptor.promised.max(ballot);
         acceptor.accepted = Some((ballot, value));
-        let ticket = ctx.persist(DiskRecord::Accepted { instance, ballot, value });
-        ctx.observe(SlotEvent::Accepted { slot: instance.into(), ballot, value: value as u64 });
+        let ticket = ctx.persist(DiskRecord::Accepted {
+            instance,
+            ballot,
+            value,
+        });
+        ctx.observe(SlotEvent::Accepted {
+            slot: instance.into(),
+            ballot,
+            value: value as u64,
+        });
         let learners = match self.config.learning {
             VoteReceivers::All => NodeSet::from_node_count(self.config.nodes),
             VoteReceivers::Proposer => ballot.owner().into_iter().collect(),
         };
-        let accepted = Message::Accepted { instance, ballot, value };
+        let accepted = Message::Accepted {
+            instance,
+            ballot,
+            value,
+        };
         if learners.contains(self.id) {
             self.own_votes.push_back((ticket, accepted));
         }
@@ -333,35 +504,73 @@ impl Paxos {
     /// The new ballot exceeds every promised ballot, so a restarted node never reuses a ballot.
     fn start_ballot(&mut self, instance: InstanceId, ctx: &mut Context<Self>) {
         let Acceptor { promised, accepted } = *self.acceptor(instance);
-        let known = if self.config.bugs.has_bug(Bug::ReusesBallots) { Ballot::NONE } else { promised };
-        let Some(proposal) = self.proposals.get_mut(&instance) else { return };
-        let ballot = proposal.highest_ballot.max(known).next_ballot_for_node(self.id);
+        let known = if self.config.bugs.has_bug(Bug::ReusesBallots) {
+            Ballot::NONE
+        } else {
+            promised
+        };
+        let Some(proposal) = self.proposals.get_mut(&instance) else {
+            return;
+        };
+        let ballot = proposal
+            .highest_ballot
+            .max(known)
+            .next_ballot_for_node(self.id);
         (proposal.ballot, proposal.highest_ballot) = (ballot, ballot);
-        proposal.stage = BallotStage::Preparing { promised: NodeSet::EMPTY, adopted: None };
+        proposal.stage = BallotStage::Preparing {
+            promised: NodeSet::EMPTY,
+            adopted: None,
+        };
         proposal.resend_after = self.config.resend_after;
         if ballot < promised {
             return self.on_nack(instance, ballot, promised, ctx); // Only a planted bug reuses old ballots.
         }
         self.acceptor(instance).promised = ballot;
         let ticket = ctx.persist(DiskRecord::Promised { instance, ballot });
-        self.own_votes.push_back((ticket, Message::Promise { instance, ballot, accepted }));
-        ctx.observe(SlotEvent::Promised { slot: instance.into(), ballot });
-        ctx.observe(SlotEvent::Role { role: Role::Candidate, ballot });
-        self.peers().for_each(|acceptor| ctx.send(acceptor, Message::Prepare { instance, ballot }));
+        self.own_votes.push_back((
+            ticket,
+            Message::Promise {
+                instance,
+                ballot,
+                accepted,
+            },
+        ));
+        ctx.observe(SlotEvent::Promised {
+            slot: instance.into(),
+            ballot,
+        });
+        ctx.observe(SlotEvent::Role {
+            role: Role::Candidate,
+            ballot,
+        });
+        self.peers()
+            .for_each(|acceptor| ctx.send(acceptor, Message::Prepare { instance, ballot }));
         ctx.set_timer(Timer::Proposal(instance), self.config.resend_after);
         ctx.report_moment(&moments::CAMPAIGNING, None);
     }
 
-    /// The proposer adopts the accepted value with the highest ballot, which may already be chosen (§2.2).
+    /// The proposer adopts the accepted value with the highest ballot, which may already be chosen
+    /// (§2.2).
     fn on_promise(&mut self, from: NodeId, promise: Message, ctx: &mut Context<Self>) {
-        let Message::Promise { instance, ballot, accepted } = promise else { return };
+        let Message::Promise {
+            instance,
+            ballot,
+            accepted,
+        } = promise
+        else {
+            return;
+        };
         let adopts_first = self.config.bugs.has_bug(Bug::AdoptsFirstValue);
         let own_promise = self.promised_ballot(instance);
-        let Some(proposal) = self.proposals.get_mut(&instance) else { return };
+        let Some(proposal) = self.proposals.get_mut(&instance) else {
+            return;
+        };
         if proposal.ballot != ballot {
             return; // The promise belongs to an earlier ballot of this node.
         }
-        let BallotStage::Preparing { promised, adopted } = &mut proposal.stage else { return };
+        let BallotStage::Preparing { promised, adopted } = &mut proposal.stage else {
+            return;
+        };
         *promised = promised.with_node(from);
         if accepted > *adopted && !(adopts_first && adopted.is_some()) {
             *adopted = accepted;
@@ -370,35 +579,67 @@ impl Paxos {
             return;
         }
         if ballot < own_promise {
-            // The acceptor of this node has promised a higher ballot, so it would reject the proposal.
+            // The acceptor of this node has promised a higher ballot, so it would reject the
+            // proposal.
             return self.on_nack(instance, ballot, own_promise, ctx);
         }
         let value = adopted.map_or(proposal.value, |(_, value)| value);
         proposal.stage = BallotStage::Accepting { value };
         proposal.resend_after = self.config.resend_after;
-        ctx.observe(SlotEvent::Role { role: Role::Leader, ballot });
-        // The proposer can send `Accept` before its own vote is durable, because only durable votes count.
-        self.peers().for_each(|acceptor| ctx.send_now(acceptor, Message::Accept { instance, ballot, value }));
+        ctx.observe(SlotEvent::Role {
+            role: Role::Leader,
+            ballot,
+        });
+        // The proposer can send `Accept` before its own vote is durable, because only durable votes
+        // count.
+        self.peers().for_each(|acceptor| {
+            ctx.send_now(
+                acceptor,
+                Message::Accept {
+                    instance,
+                    ballot,
+                    value,
+                },
+            )
+        });
         ctx.set_timer(Timer::Proposal(instance), self.config.resend_after);
         self.accept_value(instance, ballot, value, ctx);
         ctx.report_moment(&moments::ELECTED, None);
     }
 
     /// Without random back-off, competing proposers could pre-empt each other forever.
-    fn on_nack(&mut self, instance: InstanceId, ballot: Ballot, promised: Ballot, ctx: &mut Context<Self>) {
-        let Some(proposal) = self.proposals.get_mut(&instance) else { return };
+    fn on_nack(
+        &mut self,
+        instance: InstanceId,
+        ballot: Ballot,
+        promised: Ballot,
+        ctx: &mut Context<Self>,
+    ) {
+        let Some(proposal) = self.proposals.get_mut(&instance) else {
+            return;
+        };
         proposal.highest_ballot = proposal.highest_ballot.max(promised);
         if proposal.stage == BallotStage::BackingOff || proposal.ballot != ballot {
             return; // The rejection belongs to an earlier ballot of this node.
         }
         proposal.stage = BallotStage::BackingOff;
-        ctx.observe(SlotEvent::Role { role: Role::Follower, ballot: promised });
+        ctx.observe(SlotEvent::Role {
+            role: Role::Follower,
+            ballot: promised,
+        });
         self.restart_back_off_timer(instance, promised, ctx);
         self.max_backoff = (self.max_backoff * 2).min(self.config.backoff_max);
     }
 
-    fn restart_back_off_timer(&mut self, instance: InstanceId, ballot: Ballot, ctx: &mut Context<Self>) {
-        let Some(proposal) = self.proposals.get_mut(&instance) else { return };
+    fn restart_back_off_timer(
+        &mut self,
+        instance: InstanceId,
+        ballot: Ballot,
+        ctx: &mut Context<Self>,
+    ) {
+        let Some(proposal) = self.proposals.get_mut(&instance) else {
+            return;
+        };
         proposal.highest_ballot = proposal.highest_ballot.max(ballot);
         if proposal.stage == BallotStage::BackingOff {
             let wait = SimDuration::from_ns(ctx.random().between(1, self.max_backoff.as_ns()));
@@ -406,34 +647,59 @@ impl Paxos {
         }
     }
 
-    /// Each decision reduces the maximum back-off by a constant (*Paxos Made Moderately Complex*, §3).
+    /// Each decision reduces the maximum back-off by a constant (*Paxos Made Moderately Complex*,
+    /// §3).
     pub(super) fn shorten_backoff(&mut self) {
         let step = self.config.backoff_min;
         self.max_backoff = (self.max_backoff - step).max(step);
     }
 
     fn nodes_that_accepted_ballot(&self, instance: InstanceId, ballot: Ballot) -> NodeSet {
-        let votes = self.learners.get(&instance).map_or(&[][..], |learner| &learner.votes[..]);
-        votes.iter().find(|(other, _)| *other == ballot).map_or(NodeSet::EMPTY, |(_, voters)| *voters)
+        let votes = self
+            .learners
+            .get(&instance)
+            .map_or(&[][..], |learner| &learner.votes[..]);
+        votes
+            .iter()
+            .find(|(other, _)| *other == ballot)
+            .map_or(NodeSet::EMPTY, |(_, voters)| *voters)
     }
 
     fn on_accepted(&mut self, from: NodeId, vote: Message, ctx: &mut Context<Self>) {
-        let Message::Accepted { instance, ballot, value } = vote else { return };
+        let Message::Accepted {
+            instance,
+            ballot,
+            value,
+        } = vote
+        else {
+            return;
+        };
         let mixes_ballots = self.config.bugs.has_bug(Bug::MixesBallots);
         let learner = self.learners.get_or_insert_with(instance, Learner::default);
         if learner.decided.is_some() {
             return;
         }
-        let index = learner.votes.iter().position(|(other, _)| *other == ballot || mixes_ballots);
-        let voters = index.map_or(NodeSet::EMPTY, |index| learner.votes.swap_remove(index).1).with_node(from);
+        let index = learner
+            .votes
+            .iter()
+            .position(|(other, _)| *other == ballot || mixes_ballots);
+        let voters = index
+            .map_or(NodeSet::EMPTY, |index| learner.votes.swap_remove(index).1)
+            .with_node(from);
         learner.votes.push((ballot, voters));
         if !self.config.is_quorum(PaxosPhase::Two, voters) {
             return;
         }
-        ctx.observe(SlotEvent::Chosen { slot: instance.into(), ballot, value: value as u64, by: voters.0 });
+        ctx.observe(SlotEvent::Chosen {
+            slot: instance.into(),
+            ballot,
+            value: value as u64,
+            by: voters.0,
+        });
         self.learn_decision(instance, value, ctx);
         if self.config.learning == VoteReceivers::Proposer {
-            self.peers().for_each(|learner| ctx.send(learner, Message::Learn { instance, value }));
+            self.peers()
+                .for_each(|learner| ctx.send(learner, Message::Learn { instance, value }));
         }
         ctx.report_moment(&moments::COMMITTED, None);
     }
@@ -444,8 +710,14 @@ impl Paxos {
             assert_eq!(decided, value, "an instance decides one value (§2.1)");
             return;
         }
-        *learner = Learner { decided: Some(value), votes: Vec::new() };
-        ctx.observe(SlotEvent::Learned { slot: instance.into(), value: value as u64 });
+        *learner = Learner {
+            decided: Some(value),
+            votes: Vec::new(),
+        };
+        ctx.observe(SlotEvent::Learned {
+            slot: instance.into(),
+            value: value as u64,
+        });
         if let Some(proposal) = self.proposals.remove(&instance) {
             ctx.cancel_timer(Timer::Proposal(instance));
             if matches!(proposal.stage, BallotStage::Accepting { .. }) {
@@ -457,12 +729,16 @@ impl Paxos {
     }
 }
 
-/// If a value is chosen, the accepted value with the highest ballot is that value (*Paxos Made Simple*, P2).
+/// If a value is chosen, the accepted value with the highest ballot is that value (*Paxos Made
+/// Simple*, P2).
 pub(super) fn list_surviving_writes(state: &FinalState<Paxos>) -> Vec<Lineage> {
     let mut lineage = Lineage::default();
     for &instance in state.keys {
         let decided = state.nodes().find_map(|node| node.decided_value(instance));
-        let accepted = state.nodes().filter_map(|node| node.acceptors.get(&instance)?.accepted).max();
+        let accepted = state
+            .nodes()
+            .filter_map(|node| node.acceptors.get(&instance)?.accepted)
+            .max();
         if let Some(value) = decided.or(accepted.map(|(_, value)| value)) {
             lineage.add_write(instance, value);
         }

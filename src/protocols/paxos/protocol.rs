@@ -48,14 +48,27 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn declare_effects(config: &PaxosConfig, effects: &mut Effects<'_>) {
-    let mix = ["clients.reads", "clients.writes", "clients.cas", "clients.readers"];
+    let mix = [
+        "clients.reads",
+        "clients.writes",
+        "clients.cas",
+        "clients.readers",
+    ];
     effects.require(false, "clients of Paxos only propose values", mix);
     effects.require_choice_of_node(false, "a client of Paxos stays with one proposer");
     let measures_outages = effects.scenario().measures.contains(&Measure::Outage);
-    effects.require(measures_outages, "durability and staleness need reads and writes", ["check.measure"]);
+    effects.require(
+        measures_outages,
+        "durability and staleness need reads and writes",
+        ["check.measure"],
+    );
 
     let has_grid = matches!(config.quorums, QuorumSystem::Grid { .. });
-    effects.require(!has_grid, "`grid_rows` defines the quorums", ["phase1_quorum", "phase2_quorum"]);
+    effects.require(
+        !has_grid,
+        "`grid_rows` defines the quorums",
+        ["phase1_quorum", "phase2_quorum"],
+    );
     effects.apply_to_cluster(["fresh_after"]);
 
     effects.require_crash_after_omitted_write([Bug::PromiseNotPersisted]);
@@ -71,7 +84,10 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         |settings: &Settings| PaxosConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
-    let service = PaxosClientAdapter { keys: scenario.clients.keys, fresh_after: config.fresh_after };
+    let service = PaxosClientAdapter {
+        keys: scenario.clients.keys,
+        fresh_after: config.fresh_after,
+    };
     // The recovery time covers ten ballots, each with the longest back-off and two round trips.
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings);
@@ -79,7 +95,11 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     });
     Simulation::<Paxos, _, _>::new(config)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            service,
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .with_monitor(SlotMonitors::new_for_independent_slots(scenario.nodes))
         .with_model_name(ModelName::Consensus)
         .with_max_damaged_disks(config.max_damaged_disks())
@@ -104,11 +124,18 @@ impl Service<Paxos> for PaxosClientAdapter {
         let keys = u64::from(self.keys.max(1));
         let generations = (MAX_INSTANCES / keys).max(1);
         let generation = now.as_ns() / self.fresh_after.as_ns().max(1) % generations;
-        Operation::Propose { key: drawn.key() + (keys * generation) as u32, value: number }
+        Operation::Propose {
+            key: drawn.key() + (keys * generation) as u32,
+            value: number,
+        }
     }
 
     fn request(&self, _: u32, _: u32, operation: Operation) -> PaxosRequest {
-        let Operation::Propose { key: instance, value } = operation else {
+        let Operation::Propose {
+            key: instance,
+            value,
+        } = operation
+        else {
             unreachable!("clients of Paxos offer proposals only")
         };
         PaxosRequest::Propose { instance, value }
@@ -128,15 +155,24 @@ mod tests {
 
     #[test]
     fn clients_switch_to_new_instances() {
-        let service = PaxosClientAdapter { keys: 3, fresh_after: SimDuration::from_ms(100) };
+        let service = PaxosClientAdapter {
+            keys: 3,
+            fresh_after: SimDuration::from_ms(100),
+        };
         let adapt = |ms| {
             let now = SimTime::ZERO + SimDuration::from_ms(ms);
             service.offer(Operation::Read { key: 2 }, 7, now)
         };
         let propose = |key| Operation::Propose { key, value: 7 };
-        assert_eq!([adapt(0), adapt(99), adapt(100), adapt(1_000)], [2, 2, 5, 32].map(propose));
+        assert_eq!(
+            [adapt(0), adapt(99), adapt(100), adapt(1_000)],
+            [2, 2, 5, 32].map(propose)
+        );
         let generations = MAX_INSTANCES / 3;
-        assert_eq!(adapt(100 * generations - 1), propose(2 + 3 * (generations as u32 - 1)));
+        assert_eq!(
+            adapt(100 * generations - 1),
+            propose(2 + 3 * (generations as u32 - 1))
+        );
         assert_eq!(adapt(100 * generations), propose(2));
     }
 }

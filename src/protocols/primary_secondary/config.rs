@@ -3,8 +3,8 @@
 use super::Assignment;
 use crate::base::keys::VariedValue::{Count, With, Word};
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, REORDERED_MESSAGES, Section, Settings, Variation, VariedValue, choices,
-    format_exact_duration, settings,
+    Key, KeyKind, KeyProblem, REORDERED_MESSAGES, Section, Settings, Variation, VariedValue,
+    choices, format_exact_duration, settings,
 };
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
@@ -27,80 +27,83 @@ const LAG: KeyKind = KeyKind::count(0..=1_000_000_000, "entries");
 const REPLICAS: KeyKind = KeyKind::count(1..=100_000, "replicas");
 
 settings! {
-    /// The settings of a cluster, which are the same on every node. The default times are those of ArangoDB
-    /// 3.12.
+    /// The settings of a cluster, which are the same on every node. The default times are those of
+    /// ArangoDB 3.12.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub struct Config {
-        /// Number of supervisors, which select the primary, like ArangoDB's agency. Supervisors hold no
-        /// client data. The supervisors are the last nodes of the cluster, and all other nodes are replicas.
-        /// The first node is the initial primary. Without supervisors, only an admin command can replace the
-        /// primary.
+        /// Number of supervisors, which select the primary, like ArangoDB's agency. Supervisors
+        /// hold no client data. The supervisors are the last nodes of the cluster, and all other
+        /// nodes are replicas. The first node is the initial primary. Without supervisors, only an
+        /// admin command can replace the primary.
         pub supervisors: u32 = 3, KeyKind::count(0..=1_000, "nodes");
         /// Number of replicas, which are the first nodes of the cluster.
         pub replicas: u32 => nodes.saturating_sub(supervisors);
-        /// Replicas that must hold a write before the primary acknowledges the write. With `in-sync`, a write
-        /// needs acknowledgements of all in-sync secondaries. With `semi-synchronous`, a write needs
-        /// acknowledgements of `acks` secondaries. With `asynchronous`, the primary waits for no secondary,
-        /// so acknowledged writes can be lost.
+        /// Replicas that must hold a write before the primary acknowledges the write. With
+        /// `in-sync`, a write needs acknowledgements of all in-sync secondaries. With
+        /// `semi-synchronous`, a write needs acknowledgements of `acks` secondaries. With
+        /// `asynchronous`, the primary waits for no secondary, so acknowledged writes can be lost.
         pub form: ReplicationMode = "in-sync";
         /// How secondaries receive log entries. With `push`, the primary sends new entries to the
-        /// secondaries. With `poll`, the secondaries request new entries from the primary. The value `poll`
-        /// requires `form = "asynchronous"`.
+        /// secondaries. With `poll`, the secondaries request new entries from the primary. The
+        /// value `poll` requires `form = "asynchronous"`.
         pub transport: LogDelivery = "push";
-        /// Minimum time that an up-to-date secondary waits before its next poll (ArangoDB's idleMinWaitTime).
-        /// The key `poll_min` applies only with `transport = "poll"`.
+        /// Minimum time that an up-to-date secondary waits before its next poll (ArangoDB's
+        /// idleMinWaitTime). The key `poll_min` applies only with `transport = "poll"`.
         pub poll_min: SimDuration = "1s", KeyKind::TIMEOUT;
-        /// Maximum time that an up-to-date secondary waits before its next poll (ArangoDB's idleMaxWaitTime).
-        /// Each poll without new entries doubles the wait, up to `poll_max`. The key `poll_max` applies only
-        /// with `transport = "poll"`.
+        /// Maximum time that an up-to-date secondary waits before its next poll (ArangoDB's
+        /// idleMaxWaitTime). Each poll without new entries doubles the wait, up to `poll_max`. The
+        /// key `poll_max` applies only with `transport = "poll"`.
         pub poll_max: SimDuration = "2.5s", KeyKind::TIMEOUT;
         /// Maximum number of log entries in one message.
         pub max_entries: usize = 64, ENTRIES;
         /// Maximum number of unacknowledged entries that the primary sends to a secondary. The key
         /// `max_in_flight` applies only with `transport = "push"`.
         pub max_in_flight: u64 = 1024, ENTRIES;
-        /// Interval at which a primary sends heartbeats to its secondaries. The primary also resends
-        /// unacknowledged entries every `push_interval`. Without supervisors, a secondary contacts a new
-        /// primary every `push_interval` until the primary responds.
+        /// Interval at which a primary sends heartbeats to its secondaries. The primary also
+        /// resends unacknowledged entries every `push_interval`. Without supervisors, a secondary
+        /// contacts a new primary every `push_interval` until the primary responds.
         pub push_interval: SimDuration = "100ms", KeyKind::TIMEOUT;
-        /// Number of secondaries that must hold a write before the primary acknowledges the write. The key
-        /// `acks` applies only with `form = "semi-synchronous"`.
+        /// Number of secondaries that must hold a write before the primary acknowledges the write.
+        /// The key `acks` applies only with `form = "semi-synchronous"`.
         pub acks: u32 = 1, REPLICAS;
-        /// Whether a secondary acknowledges a write before or after it syncs the write. With `disk`, a secondary
-        /// acknowledges only durable writes. With `memory`, a secondary acknowledges writes immediately, and
-        /// can lose writes in a crash. The key `ack_on` applies only with `form = "semi-synchronous"`.
+        /// Whether a secondary acknowledges a write before or after it syncs the write. With
+        /// `disk`, a secondary acknowledges only durable writes. With `memory`, a secondary
+        /// acknowledges writes immediately, and can lose writes in a crash. The key `ack_on`
+        /// applies only with `form = "semi-synchronous"`.
         pub ack_on: AckDurability = "disk";
         /// Time that a primary waits for enough acknowledgements (`acks`) before `fallback`
         /// applies. The key `ack_timeout` applies only with `form = "semi-synchronous"`.
         pub ack_timeout: SimDuration = "10s", KeyKind::TIMEOUT;
-        /// Behavior of a primary if fewer than `acks` secondaries acknowledge a write within `ack_timeout`.
-        /// With `refuse`, the primary rejects new writes. With `asynchronous`, the primary acknowledges
-        /// writes without waiting for secondaries. Once `acks` secondaries have caught up, writes again wait
-        /// for acknowledgements. Writes that only the primary holds can be lost. The key `fallback` applies
-        /// only with `form = "semi-synchronous"`.
+        /// Behavior of a primary if fewer than `acks` secondaries acknowledge a write within
+        /// `ack_timeout`. With `refuse`, the primary rejects new writes. With `asynchronous`, the
+        /// primary acknowledges writes without waiting for secondaries. Once `acks` secondaries
+        /// have caught up, writes again wait for acknowledgements. Writes that only the primary
+        /// holds can be lost. The key `fallback` applies only with `form = "semi-synchronous"`.
         pub fallback: AckTimeoutFallback = "refuse";
-        /// Maximum time that a secondary in the in-sync set can delay a write or read. The primary drops a
-        /// slower secondary from the in-sync set.
+        /// Maximum time that a secondary in the in-sync set can delay a write or read. The primary
+        /// drops a slower secondary from the in-sync set.
         pub follower_timeout: SimDuration = "3s", KeyKind::TIMEOUT;
-        /// Minimum number of replicas in the in-sync set, including the primary. If the in-sync set has fewer
-        /// replicas, the primary rejects writes (ArangoDB's writeConcern).
+        /// Minimum number of replicas in the in-sync set, including the primary. If the in-sync set
+        /// has fewer replicas, the primary rejects writes (ArangoDB's writeConcern).
         pub min_in_sync: u32 = 1, REPLICAS;
-        /// Maximum number of entries that a dropped secondary may lack when it starts to rejoin the in-sync
-        /// set. During the rejoin, the primary keeps the entries that the secondary needs (ArangoDB's soft
-        /// lock).
+        /// Maximum number of entries that a dropped secondary may lack when it starts to rejoin the
+        /// in-sync set. During the rejoin, the primary keeps the entries that the secondary needs
+        /// (ArangoDB's soft lock).
         pub soft_lag: u64 = 1000, LAG;
-        /// If a rejoining secondary lacks at most `hard_lag` entries, new writes wait until the secondary has
-        /// rejoined the in-sync set (ArangoDB's hard lock).
+        /// If a rejoining secondary lacks at most `hard_lag` entries, new writes wait until the
+        /// secondary has rejoined the in-sync set (ArangoDB's hard lock).
         pub hard_lag: u64 = 64, LAG;
-        /// Maximum time that the primary keeps old log entries for a secondary that rejoins the in-sync set.
+        /// Maximum time that the primary keeps old log entries for a secondary that rejoins the
+        /// in-sync set.
         pub soft_stop: SimDuration = "10s", KeyKind::TIMEOUT;
-        /// Maximum time that writes wait for a secondary to rejoin the in-sync set. The admin command
-        /// `failover` fails if the new primary does not catch up within `hard_stop`. The admin command
-        /// `force-failover` collects responses of the replicas for `hard_stop`.
+        /// Maximum time that writes wait for a secondary to rejoin the in-sync set. The admin
+        /// command `failover` fails if the new primary does not catch up within `hard_stop`. The
+        /// admin command `force-failover` collects responses of the replicas for `hard_stop`.
         pub hard_stop: SimDuration = "1s", KeyKind::TIMEOUT;
         /// Interval at which a replica sends heartbeats to the supervisors.
         pub heartbeat_interval: SimDuration = "1s", KeyKind::TIMEOUT;
-        /// Interval at which the leading supervisor checks the replicas (ArangoDB's supervision-frequency).
+        /// Interval at which the leading supervisor checks the replicas (ArangoDB's
+        /// supervision-frequency).
         pub supervision_interval: SimDuration = "1s", KeyKind::TIMEOUT;
         /// Maximum age of the last heartbeat of a replica that can become the primary (ArangoDB's
         /// supervision-ok-threshold).
@@ -108,29 +111,31 @@ settings! {
         /// Time without a heartbeat after which the supervisors replace a primary (ArangoDB's
         /// supervision-grace-period). The leading supervisor measures `grace` with its own clock.
         pub grace: SimDuration = "15s", KeyKind::TIMEOUT;
-        /// Maximum time that a newly elected supervisor waits for the first heartbeat of every replica. A
-        /// supervisor that waits for first heartbeats does not replace a primary.
+        /// Maximum time that a newly elected supervisor waits for the first heartbeat of every
+        /// replica. A supervisor that waits for first heartbeats does not replace a primary.
         pub first_grace: SimDuration = "55s", KeyKind::TIMEOUT;
         /// Minimum time without a leading supervisor before another supervisor starts an election.
         pub election_min as supervisor_timeout_min: SimDuration = "1s", KeyKind::TIMEOUT;
-        /// Maximum time without a leading supervisor before another supervisor starts an election. Each
-        /// election timeout is a random time between `supervisor_timeout_min` and `supervisor_timeout_max`.
+        /// Maximum time without a leading supervisor before another supervisor starts an election.
+        /// Each election timeout is a random time between `supervisor_timeout_min` and
+        /// `supervisor_timeout_max`.
         pub election_max as supervisor_timeout_max: SimDuration = "5s", KeyKind::TIMEOUT;
-        /// Number of entries between two snapshots of a replica. After each snapshot, the replica truncates
-        /// its log.
+        /// Number of entries between two snapshots of a replica. After each snapshot, the replica
+        /// truncates its log.
         pub snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
-        /// Number of old log entries that a replica keeps after a snapshot, for lagging secondaries.
+        /// Number of old log entries that a replica keeps after a snapshot, for lagging
+        /// secondaries.
         pub log_keep: u64 = 1000, LAG;
         /// Maximum number of snapshot bytes in one message.
         pub snapshot_chunk: u32 = 65536, KeyKind::count(1..=1_000_000_000, "bytes");
-        /// Maximum number of open client sessions. If the limit is reached, a new session replaces the least
-        /// recently used session.
+        /// Maximum number of open client sessions. If the limit is reached, a new session replaces
+        /// the least recently used session.
         pub max_sessions: u32 = 4096, KeyKind::count(1..=1_000_000, "sessions");
-        /// Replicas that answer reads. With `fenced`, the primary answers a read after it has confirmed that
-        /// no other replica has become the primary. With `primary`, the primary answers reads immediately.
-        /// With `in-sync`, every replica answers reads if it believes that it belongs to the in-sync set.
-        /// With `any`, every replica answers reads. The default is `fenced` if the other settings allow
-        /// fenced reads, and `primary` otherwise.
+        /// Replicas that answer reads. With `fenced`, the primary answers a read after it has
+        /// confirmed that no other replica has become the primary. With `primary`, the primary
+        /// answers reads immediately. With `in-sync`, every replica answers reads if it believes
+        /// that it belongs to the in-sync set. With `any`, every replica answers reads. The default
+        /// is `fenced` if the other settings allow fenced reads, and `primary` otherwise.
         pub reads: ReadMode = ReadMode::Fenced;
         /// The enabled planted bugs.
         pub bugs: Bugs => Bugs::from_names(bugs);
@@ -162,7 +167,8 @@ choices! {
     pub enum AckDurability {
         /// A secondary acknowledges an entry after the entry is durable on its disk.
         Disk = "disk",
-        /// A secondary acknowledges an entry immediately, while it still writes the entry to its disk.
+        /// A secondary acknowledges an entry immediately, while it still writes the entry to its
+        /// disk.
         Memory = "memory",
     }
 }
@@ -178,7 +184,8 @@ choices! {
 
 choices! {
     pub enum ReadMode {
-        /// The primary answers a read after it has confirmed that no other replica has become the primary.
+        /// The primary answers a read after it has confirmed that no other replica has become the
+        /// primary.
         Fenced = "fenced",
         /// The primary answers reads immediately.
         Primary = "primary",
@@ -216,10 +223,20 @@ impl Config {
         (self.replicas..self.node_count()).map(NodeId)
     }
 
-    /// A failover that compares too few replicas can select a primary that lacks acknowledged writes.
+    /// A failover that compares too few replicas can select a primary that lacks acknowledged
+    /// writes.
     pub fn min_replicas_for_failover(&self) -> u32 {
-        let Config { form, replicas, acks, .. } = *self;
-        if form == ReplicationMode::SemiSynchronous { replicas.saturating_sub(acks) } else { 1 }
+        let Config {
+            form,
+            replicas,
+            acks,
+            ..
+        } = *self;
+        if form == ReplicationMode::SemiSynchronous {
+            replicas.saturating_sub(acks)
+        } else {
+            1
+        }
     }
 
     pub fn acknowledges_before_sync(&self) -> bool {
@@ -232,24 +249,40 @@ impl Config {
 
     fn find_conflict_with_fenced_reads(&self) -> Option<(&'static str, &'static str)> {
         if self.form == ReplicationMode::Asynchronous {
-            Some(("form", "writes are acknowledged before any secondary has them"))
+            Some((
+                "form",
+                "writes are acknowledged before any secondary has them",
+            ))
         } else if self.form == ReplicationMode::InSync {
             None
         } else if self.fallback == AckTimeoutFallback::Asynchronous {
-            Some(("fallback", "after the fallback a primary acknowledges writes alone"))
+            Some((
+                "fallback",
+                "after the fallback a primary acknowledges writes alone",
+            ))
         } else {
             let reason = "without supervisors an operator can replace it at any time";
             (self.supervisors == 0).then_some(("supervisors", reason))
         }
     }
 
-    /// The recovery time covers four elections, a grace period, and the timeouts of the new primary.
+    /// The recovery time covers four elections, a grace period, and the timeouts of the new
+    /// primary.
     pub fn max_recovery_time(&self, hop: SimDuration, round_trip: SimDuration) -> SimDuration {
         let timeouts = (self.election_min, self.election_max);
         let elections = estimate_election_time(4, self.supervisors, timeouts, hop, round_trip);
-        let supervision = self.supervision_interval + self.heartbeat_interval + self.max_failover_delay();
-        let failover = if self.supervisors == 0 { SimDuration::ZERO } else { supervision + elections };
-        let transport = if self.transport == LogDelivery::Poll { self.poll_max } else { self.push_interval };
+        let supervision =
+            self.supervision_interval + self.heartbeat_interval + self.max_failover_delay();
+        let failover = if self.supervisors == 0 {
+            SimDuration::ZERO
+        } else {
+            supervision + elections
+        };
+        let transport = if self.transport == LogDelivery::Poll {
+            self.poll_max
+        } else {
+            self.push_interval
+        };
         let catch_up = match self.form {
             ReplicationMode::Asynchronous => SimDuration::ZERO,
             ReplicationMode::SemiSynchronous => self.ack_timeout,
@@ -258,26 +291,43 @@ impl Config {
         failover + transport + catch_up
     }
 
-    /// The recovery time covers one election and one failover. In large clusters, the supervisors may first select
-    /// replicas that have just failed, so the failover takes several grace periods.
+    /// The recovery time covers one election and one failover. In large clusters, the supervisors
+    /// may first select replicas that have just failed, so the failover takes several grace
+    /// periods.
     pub fn usual_recovery_time(&self) -> SimDuration {
-        let grace = self.max_failover_delay() + self.grace * u64::from(self.replicas.saturating_sub(1) / 4);
+        let grace =
+            self.max_failover_delay() + self.grace * u64::from(self.replicas.saturating_sub(1) / 4);
         let supervision = self.supervision_interval + self.heartbeat_interval + grace;
-        let poll = if self.transport == LogDelivery::Poll { self.poll_max } else { SimDuration::ZERO };
-        if self.supervisors == 0 { poll } else { self.election_max + supervision + poll }
+        let poll = if self.transport == LogDelivery::Poll {
+            self.poll_max
+        } else {
+            SimDuration::ZERO
+        };
+        if self.supervisors == 0 {
+            poll
+        } else {
+            self.election_max + supervision + poll
+        }
     }
 
     pub(super) fn max_failover_delay(&self) -> SimDuration {
-        if self.supervisors == 0 { SimDuration::ZERO } else { self.first_grace.max(self.grace) }
+        if self.supervisors == 0 {
+            SimDuration::ZERO
+        } else {
+            self.first_grace.max(self.grace)
+        }
     }
 
     pub fn max_damaged_disks(&self) -> u32 {
         match self.form {
             ReplicationMode::InSync => self.replicas.saturating_sub(1) / 2,
-            ReplicationMode::SemiSynchronous => self.acks.min(self.replicas.saturating_sub(self.acks + 1)),
+            ReplicationMode::SemiSynchronous => {
+                self.acks.min(self.replicas.saturating_sub(self.acks + 1))
+            }
             // Without supervisors, a primary with a lost disk waits for an operator.
             ReplicationMode::Asynchronous if self.supervisors == 0 => 0,
-            // Asynchronous replication may lose writes, so even an outdated replica can become the primary.
+            // Asynchronous replication may lose writes, so even an outdated replica can become the
+            // primary.
             ReplicationMode::Asynchronous => self.replicas.saturating_sub(1),
         }
     }
@@ -285,24 +335,35 @@ impl Config {
     /// Returns how many nodes, including supervisors, must be available for writes.
     pub fn min_available_nodes(&self) -> usize {
         let spare_supervisors = self.supervisors.saturating_sub(1) / 2;
-        let needs_only_majority = self.min_in_sync as usize <= majority_size(self.replicas as usize);
+        let needs_only_majority =
+            self.min_in_sync as usize <= majority_size(self.replicas as usize);
         if self.form == ReplicationMode::InSync && needs_only_majority {
             return (self.supervisors - spare_supervisors + 1) as usize;
         }
         let spare_replicas = match self.form {
             ReplicationMode::InSync => 0,
-            ReplicationMode::SemiSynchronous => self.acks.min(self.replicas.saturating_sub(self.acks + 1)),
+            ReplicationMode::SemiSynchronous => {
+                self.acks.min(self.replicas.saturating_sub(self.acks + 1))
+            }
             ReplicationMode::Asynchronous => self.acks.min(self.replicas.saturating_sub(1)),
         };
         (self.node_count() - spare_supervisors.min(spare_replicas)) as usize
     }
 
     pub fn problems(&self) -> Vec<KeyProblem> {
-        let Config { replicas, supervisors, form, acks, min_in_sync, .. } = *self;
+        let Config {
+            replicas,
+            supervisors,
+            form,
+            acks,
+            min_in_sync,
+            ..
+        } = *self;
         let (polls, has_supervisors) = (self.transport == LogDelivery::Poll, supervisors > 0);
         if replicas == 0 {
             let message = format!(
-                "at least one node must be a replica, but all nodes are among the {supervisors} supervisors"
+                "at least one node must be a replica, but all nodes are among the {supervisors} \
+                 supervisors"
             );
             return vec![KeyProblem::new("supervisors", message).conflicting_with("nodes")];
         }
@@ -310,7 +371,8 @@ impl Config {
         if replicas > Assignment::MAX_REPLICAS {
             let (nodes, max) = (self.node_count(), Assignment::MAX_REPLICAS + supervisors);
             let message = format!(
-                "{nodes} nodes are too many: with `supervisors = {supervisors}`, the maximum is {max} nodes"
+                "{nodes} nodes are too many: with `supervisors = {supervisors}`, the maximum is \
+                 {max} nodes"
             );
             problems.push(KeyProblem::new("nodes", message).conflicting_with("supervisors"));
         }
@@ -324,20 +386,34 @@ impl Config {
         }
         if form == ReplicationMode::SemiSynchronous && acks >= replicas {
             let message = format!(
-                "{acks} secondaries cannot hold a write: one of the {replicas} replicas is the primary"
+                "{acks} secondaries cannot hold a write: one of the {replicas} replicas is the \
+                 primary"
             );
             problems.push(KeyProblem::new("acks", message).conflicting_with("nodes"));
         }
         if form == ReplicationMode::InSync && min_in_sync > replicas {
-            let message = format!("{min_in_sync} replicas can never be in sync: there are only {replicas}");
+            let message =
+                format!("{min_in_sync} replicas can never be in sync: there are only {replicas}");
             problems.push(KeyProblem::new("min_in_sync", message).conflicting_with("nodes"));
         }
         problems.extend(self.find_read_mode_problem());
         let (election_min, election_max) = (self.election_min, self.election_max);
         for (has_effect, key, value, limit, max) in [
             (polls, "poll_min", self.poll_min, "poll_max", self.poll_max),
-            (has_supervisors, "supervisor_timeout_min", election_min, "supervisor_timeout_max", election_max),
-            (has_supervisors, "ok_threshold", self.ok_threshold, "grace", self.grace),
+            (
+                has_supervisors,
+                "supervisor_timeout_min",
+                election_min,
+                "supervisor_timeout_max",
+                election_max,
+            ),
+            (
+                has_supervisors,
+                "ok_threshold",
+                self.ok_threshold,
+                "grace",
+                self.grace,
+            ),
         ] {
             if has_effect && value > max {
                 let [value, max] = [value, max].map(format_exact_duration);
@@ -346,19 +422,25 @@ impl Config {
             }
         }
         let (interval, threshold) = (self.heartbeat_interval, self.ok_threshold);
-        let late_heartbeat = check_heartbeat_interval(interval, ("grace", self.grace), "supervisors");
+        let late_heartbeat =
+            check_heartbeat_interval(interval, ("grace", self.grace), "supervisors");
         if has_supervisors && late_heartbeat.is_some() {
             problems.extend(late_heartbeat);
         } else if has_supervisors && threshold < interval {
             let [interval, threshold] = [interval, threshold].map(format_exact_duration);
             let message = format!(
-                "a replica sends a heartbeat every {interval} (`heartbeat_interval`), but can become the \
-                 primary only for {threshold} after each heartbeat"
+                "a replica sends a heartbeat every {interval} (`heartbeat_interval`), but can \
+                 become the primary only for {threshold} after each heartbeat"
             );
-            problems.push(KeyProblem::new("ok_threshold", message).conflicting_with("heartbeat_interval"));
+            problems.push(
+                KeyProblem::new("ok_threshold", message).conflicting_with("heartbeat_interval"),
+            );
         }
         if form == ReplicationMode::InSync && self.hard_lag > self.soft_lag {
-            let message = format!("`hard_lag` ({}) is above `soft_lag` ({})", self.hard_lag, self.soft_lag);
+            let message = format!(
+                "`hard_lag` ({}) is above `soft_lag` ({})",
+                self.hard_lag, self.soft_lag
+            );
             problems.push(KeyProblem::new("hard_lag", message).conflicting_with("soft_lag"));
         }
         problems
@@ -382,19 +464,56 @@ impl Config {
     pub fn find_keys_without_effect(&self, settings: &Settings) -> Vec<KeyProblem> {
         let is_semi_synchronous = self.form == ReplicationMode::SemiSynchronous;
         let groups = [
-            (self.transport == LogDelivery::Poll, POLL_KEYS, "transport", "secondaries do not poll"),
-            (self.transport == LogDelivery::Push, PUSH_KEYS, "transport", "the primary does not push"),
-            (is_semi_synchronous, ACK_KEYS, "form", "acknowledgements of secondaries are not counted"),
-            (self.form == ReplicationMode::InSync, SET_KEYS, "form", "there is no in-sync set"),
-            (self.supervisors > 0, GRACE_KEYS, "supervisors", "there are no supervisors"),
-            (self.supervisors > 0, ELECTION_KEYS, "supervisors", "there are no supervisors"),
+            (
+                self.transport == LogDelivery::Poll,
+                POLL_KEYS,
+                "transport",
+                "secondaries do not poll",
+            ),
+            (
+                self.transport == LogDelivery::Push,
+                PUSH_KEYS,
+                "transport",
+                "the primary does not push",
+            ),
+            (
+                is_semi_synchronous,
+                ACK_KEYS,
+                "form",
+                "acknowledgements of secondaries are not counted",
+            ),
+            (
+                self.form == ReplicationMode::InSync,
+                SET_KEYS,
+                "form",
+                "there is no in-sync set",
+            ),
+            (
+                self.supervisors > 0,
+                GRACE_KEYS,
+                "supervisors",
+                "there are no supervisors",
+            ),
+            (
+                self.supervisors > 0,
+                ELECTION_KEYS,
+                "supervisors",
+                "there are no supervisors",
+            ),
         ];
         let mut problems = Vec::new();
         for (_, keys, against, why) in groups.into_iter().filter(|(has_effect, ..)| !has_effect) {
-            for key in keys.iter().filter(|key| setting_differs_from_default(settings, key)) {
+            for key in keys
+                .iter()
+                .filter(|key| setting_differs_from_default(settings, key))
+            {
                 let advice = format!("remove it, or change `{against}`");
                 let message = format!("this key has no effect, because {why}: {advice}");
-                problems.push(KeyProblem::new(key, message).conflicting_with(against).mark_unused_setting());
+                problems.push(
+                    KeyProblem::new(key, message)
+                        .conflicting_with(against)
+                        .mark_unused_setting(),
+                );
             }
         }
         problems
@@ -409,8 +528,9 @@ impl Config {
         Some(KeyProblem::new("loss", message))
     }
 
-    /// Within `supervisor_timeout_min`, a leading supervisor sends five heartbeats. For each heartbeat, the
-    /// leader handles one event per supervisor, and about one message from a replica.
+    /// Within `supervisor_timeout_min`, a leading supervisor sends five heartbeats. For each
+    /// heartbeat, the leader handles one event per supervisor, and about one message from a
+    /// replica.
     pub fn check_heartbeat_responses(
         &self,
         (delay, service_time): (SimDuration, SimDuration),
@@ -419,14 +539,20 @@ impl Config {
         let needed = delay + service_time * (5 * u64::from(self.supervisors + 1));
         let [time, timeout] = [needed, self.election_min].map(format_exact_duration);
         let message = format!(
-            "no supervisor can lead for long: responses to heartbeats take {time}, but a leader steps down after \
-             {timeout} without responses. Set `supervisor_timeout_min` above {time}"
+            "no supervisor can lead for long: responses to heartbeats take {time}, but a leader \
+             steps down after {timeout} without responses. Set `supervisor_timeout_min` above \
+             {time}"
         );
-        (needed >= self.election_min)
-            .then(|| KeyProblem::new("supervisor_timeout_min", message).conflicting_with(slowest_key))
+        (needed >= self.election_min).then(|| {
+            KeyProblem::new("supervisor_timeout_min", message).conflicting_with(slowest_key)
+        })
     }
 
-    pub fn check_run_length(&self, settings: &Settings, end: Option<SimDuration>) -> Option<KeyProblem> {
+    pub fn check_run_length(
+        &self,
+        settings: &Settings,
+        end: Option<SimDuration>,
+    ) -> Option<KeyProblem> {
         let timeout = ("supervisor_timeout_min", self.election_min);
         let problem = check_run_duration(settings, end, timeout, "no supervisor can be elected");
         problem.filter(|_| self.supervisors > 0)
@@ -436,14 +562,32 @@ impl Config {
 const POLL_KEYS: &[&str] = &["poll_min", "poll_max"];
 const PUSH_KEYS: &[&str] = &["max_in_flight"];
 const ACK_KEYS: &[&str] = &["acks", "ack_on", "ack_timeout", "fallback"];
-const SET_KEYS: &[&str] = &["follower_timeout", "min_in_sync", "soft_lag", "hard_lag", "soft_stop"];
-const GRACE_KEYS: &[&str] =
-    &["heartbeat_interval", "supervision_interval", "ok_threshold", "grace", "first_grace"];
+const SET_KEYS: &[&str] = &[
+    "follower_timeout",
+    "min_in_sync",
+    "soft_lag",
+    "hard_lag",
+    "soft_stop",
+];
+const GRACE_KEYS: &[&str] = &[
+    "heartbeat_interval",
+    "supervision_interval",
+    "ok_threshold",
+    "grace",
+    "first_grace",
+];
 const ELECTION_KEYS: &[&str] = &["supervisor_timeout_min", "supervisor_timeout_max"];
 
 fn setting_differs_from_default(settings: &Settings, key: &str) -> bool {
-    let value = settings.iter().find(|(name, _)| *name == key).map(|(_, value)| value.to_string());
-    let default = SECTION.keys.iter().find(|known| known.name == key).and_then(|known| known.default);
+    let value = settings
+        .iter()
+        .find(|(name, _)| *name == key)
+        .map(|(_, value)| value.to_string());
+    let default = SECTION
+        .keys
+        .iter()
+        .find(|known| known.name == key)
+        .and_then(|known| known.default);
     settings.is_set_by_scenario(key) && value.as_deref() != default
 }
 
@@ -451,15 +595,22 @@ fn setting_differs_from_default(settings: &Settings, key: &str) -> bool {
 pub const VARIATIONS: &[Variation] = &[
     Variation::new("form", FORMS),
     // With the default `grace`, a simulation often ends before the first failover.
-    Variation { requiring_faults: TOLERATED_FAULTS, ..Variation::new("grace", GRACE_PERIODS) },
+    Variation {
+        requiring_faults: TOLERATED_FAULTS,
+        ..Variation::new("grace", GRACE_PERIODS)
+    },
     Variation::new("snapshot_after", &[Count(20), Count(100), Count(500)]),
     Variation::new("log_keep", &[Count(0), Count(10)]),
     Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
     Variation::new("max_sessions", &[Count(20)]),
     Variation::new("push_interval", &[ms(30), ms(200)]),
     Variation::new("max_in_flight", &[Count(16), Count(64)]),
-    // If messages arrive out of order, the primary waits for a response before it sends the next message.
-    Variation { unless: &["reorder", REORDERED_MESSAGES], ..Variation::new("max_entries", FEW_ENTRIES) },
+    // If messages arrive out of order, the primary waits for a response before it sends the next
+    // message.
+    Variation {
+        unless: &["reorder", REORDERED_MESSAGES],
+        ..Variation::new("max_entries", FEW_ENTRIES)
+    },
 ];
 
 const FORMS: &[VariedValue] = &[
@@ -490,10 +641,15 @@ const FORMS: &[VariedValue] = &[
     ]),
     With(&Word("semi-synchronous"), &[("ack_timeout", ms(500))]),
     With(&Word("semi-synchronous"), &[("ack_timeout", ms(2_000))]),
-    // With one supervisor, four nodes are enough for a primary and the two secondaries that `acks` requires.
+    // With one supervisor, four nodes are enough for a primary and the two secondaries that `acks`
+    // requires.
     With(
         &Word("semi-synchronous"),
-        &[("acks", Count(2)), ("supervisors", Count(1)), ("ack_timeout", ms(1_000))],
+        &[
+            ("acks", Count(2)),
+            ("supervisors", Count(1)),
+            ("ack_timeout", ms(1_000)),
+        ],
     ),
 ];
 
@@ -502,21 +658,43 @@ const fn create_in_sync_settings(settings: &'static [(&'static str, VariedValue)
 }
 
 const GRACE_PERIODS: &[VariedValue] = &[
-    With(&ms(1_000), &create_failover_settings([100, 100, 500, 2_000, 250, 600])),
-    With(&ms(2_000), &create_failover_settings([200, 300, 1_000, 3_000, 300, 600])),
+    With(
+        &ms(1_000),
+        &create_failover_settings([100, 100, 500, 2_000, 250, 600]),
+    ),
+    With(
+        &ms(2_000),
+        &create_failover_settings([200, 300, 1_000, 3_000, 300, 600]),
+    ),
     // With similar election timeouts, supervisors often split the votes.
-    With(&ms(3_000), &create_failover_settings([300, 200, 2_000, 4_000, 250, 300])),
-    // With a short `ok_threshold`, a single lost heartbeat prevents a replica from becoming the primary.
-    With(&ms(1_000), &create_failover_settings([300, 100, 400, 2_000, 400, 600])),
-    With(&ms(600), &create_failover_settings([50, 50, 300, 1_000, 250, 600])),
+    With(
+        &ms(3_000),
+        &create_failover_settings([300, 200, 2_000, 4_000, 250, 300]),
+    ),
+    // With a short `ok_threshold`, a single lost heartbeat prevents a replica from becoming the
+    // primary.
+    With(
+        &ms(1_000),
+        &create_failover_settings([300, 100, 400, 2_000, 400, 600]),
+    ),
+    With(
+        &ms(600),
+        &create_failover_settings([50, 50, 300, 1_000, 250, 600]),
+    ),
 ];
 
-const FEW_ENTRIES: &[VariedValue] =
-    &[Count(16), With(&Count(2), FREQUENT_SNAPSHOTS), With(&Count(1), FREQUENT_SNAPSHOTS)];
+const FEW_ENTRIES: &[VariedValue] = &[
+    Count(16),
+    With(&Count(2), FREQUENT_SNAPSHOTS),
+    With(&Count(1), FREQUENT_SNAPSHOTS),
+];
 
 /// If messages contain few entries, a lagging secondary catches up faster with a snapshot.
-const FREQUENT_SNAPSHOTS: &[(&str, VariedValue)] =
-    &[("snapshot_after", Count(20)), ("log_keep", Count(0)), ("snapshot_chunk", Count(2_000))];
+const FREQUENT_SNAPSHOTS: &[(&str, VariedValue)] = &[
+    ("snapshot_after", Count(20)),
+    ("log_keep", Count(0)),
+    ("snapshot_chunk", Count(2_000)),
+];
 
 const fn create_failover_settings(times: [u64; 6]) -> [(&'static str, VariedValue); 6] {
     [
@@ -531,61 +709,64 @@ const fn create_failover_settings(times: [u64; 6]) -> [(&'static str, VariedValu
 
 planted_bugs! {
     Bugs {
-        /// A restarted primary forgets its secondaries. Until a secondary contacts the primary, the primary
-        /// acknowledges writes without waiting for this secondary (ArangoDB #12432).
+        /// A restarted primary forgets its secondaries. Until a secondary contacts the primary, the
+        /// primary acknowledges writes without waiting for this secondary (ArangoDB #12432).
         ForgetsFollowers = "primary-secondary/forgets-followers",
-        /// A supervisor replaces a primary without checking that the in-sync set is unchanged. The new
-        /// primary may no longer belong to the in-sync set (ArangoDB #9486).
+        /// A supervisor replaces a primary without checking that the in-sync set is unchanged. The
+        /// new primary may no longer belong to the in-sync set (ArangoDB #9486).
         FailsOverUnconditionally = "primary-secondary/fails-over-unconditionally",
-        /// If the supervisors do not respond in time, a primary drops a slow secondary without their
-        /// agreement (ArangoDB #9486).
+        /// If the supervisors do not respond in time, a primary drops a slow secondary without
+        /// their agreement (ArangoDB #9486).
         DropsLocally = "primary-secondary/drops-locally",
-        /// A primary stops waiting for a slow secondary before the supervisors have agreed to drop it. The
-        /// slow secondary can still become the primary.
+        /// A primary stops waiting for a slow secondary before the supervisors have agreed to drop
+        /// it. The slow secondary can still become the primary.
         AcknowledgesBeforeDrop = "primary-secondary/acknowledges-before-drop",
-        /// If a secondary reports a later epoch, the primary does not step down, but continues without this
-        /// secondary (ArangoDB #12751).
+        /// If a secondary reports a later epoch, the primary does not step down, but continues
+        /// without this secondary (ArangoDB #12751).
         IgnoresRefusal = "primary-secondary/ignores-refusal",
-        /// A primary counts acknowledgements from an earlier epoch, although the acknowledged entries may
-        /// have been truncated (ArangoDB #20049).
+        /// A primary counts acknowledgements from an earlier epoch, although the acknowledged
+        /// entries may have been truncated (ArangoDB #20049).
         CountsOldAcknowledgements = "primary-secondary/counts-old-acknowledgements",
-        /// A newly elected supervisor does not wait for heartbeats, and treats silent replicas as failed
-        /// (ArangoDB #5062).
+        /// A newly elected supervisor does not wait for heartbeats, and treats silent replicas as
+        /// failed (ArangoDB #5062).
         SupervisesAtOnce = "primary-secondary/supervises-at-once",
-        /// A dropped secondary rejoins the in-sync set with its first response, even if the secondary lacks
-        /// entries.
+        /// A dropped secondary rejoins the in-sync set with its first response, even if the
+        /// secondary lacks entries.
         ReaddsBehind = "primary-secondary/readds-behind",
-        /// A failover selects the first available secondary instead of the most up-to-date one. The new
-        /// primary then overwrites newer entries of other replicas.
+        /// A failover selects the first available secondary instead of the most up-to-date one. The
+        /// new primary then overwrites newer entries of other replicas.
         TakesAnyone = "primary-secondary/takes-anyone",
-        /// If the primary has discarded entries that a secondary needs, the secondary skips these entries
-        /// (ArangoDB with requireFromPresent off).
+        /// If the primary has discarded entries that a secondary needs, the secondary skips these
+        /// entries (ArangoDB with requireFromPresent off).
         SkipsMissingRange = "primary-secondary/skips-missing-range",
-        /// After a restart or a failover, a secondary truncates its log to its own commit index, and can
-        /// remove committed entries (Kafka's KIP-101).
+        /// After a restart or a failover, a secondary truncates its log to its own commit index,
+        /// and can remove committed entries (Kafka's KIP-101).
         TruncatesToCommit = "primary-secondary/truncates-to-commit",
-        /// A secondary keeps entries of an epoch that the new primary does not know, so the logs of both
-        /// replicas differ (Kafka's KIP-279).
+        /// A secondary keeps entries of an epoch that the new primary does not know, so the logs of
+        /// both replicas differ (Kafka's KIP-279).
         KeepsDivergentTail = "primary-secondary/keeps-divergent-tail",
-        /// A failover selects the secondary with the longest log, and ignores the epochs of the entries (MongoDB's
-        /// protocol version 0).
+        /// A failover selects the secondary with the longest log, and ignores the epochs of the
+        /// entries (MongoDB's protocol version 0).
         ComparesLengthOnly = "primary-secondary/compares-length-only",
-        /// Secondaries accept entries from any primary, even from a replaced primary of an earlier epoch.
+        /// Secondaries accept entries from any primary, even from a replaced primary of an earlier
+        /// epoch.
         NoFencing = "primary-secondary/no-fencing",
-        /// For fenced reads, a primary does not check if it was replaced, so clients can read old values.
+        /// For fenced reads, a primary does not check if it was replaced, so clients can read old
+        /// values.
         ReadsUnfenced = "primary-secondary/reads-unfenced",
-        /// A replica does not persist its current epoch. After a restart, the replica can accept entries of
-        /// an earlier epoch.
+        /// A replica does not persist its current epoch. After a restart, the replica can accept
+        /// entries of an earlier epoch.
         ForgetsEpoch = "primary-secondary/forgets-epoch",
         /// If a client sends a command twice, the replicas apply the command twice.
         RepeatsCommands = "primary-secondary/repeats-commands",
         /// A primary sends no more entries to a secondary that was dropped from the in-sync set.
         AbandonsDropped = "primary-secondary/abandons-dropped",
-        /// A primary checks `min_in_sync` when a write arrives, but not when it acknowledges the write.
-        /// Secondaries may leave the in-sync set after a write arrives and before its acknowledgement.
+        /// A primary checks `min_in_sync` when a write arrives, but not when it acknowledges the
+        /// write. Secondaries may leave the in-sync set after a write arrives and before its
+        /// acknowledgement.
         IgnoresMinimum = "primary-secondary/ignores-minimum",
-        /// New writes wait without a timeout until a secondary has caught up. If the secondary crashes, the
-        /// writes never continue.
+        /// New writes wait without a timeout until a secondary has caught up. If the secondary
+        /// crashes, the writes never continue.
         StopsForGood = "primary-secondary/stops-for-good",
     }
 }
@@ -618,28 +799,64 @@ mod tests {
     #[test]
     fn default_is_three_replicas_and_three_supervisors() {
         let config = read_config(6, &[]);
-        assert_eq!((config.form, config.replicas, config.supervisors), (ReplicationMode::InSync, 3, 3));
+        assert_eq!(
+            (config.form, config.replicas, config.supervisors),
+            (ReplicationMode::InSync, 3, 3)
+        );
     }
 
     #[test]
     fn settings_replace_defaults() {
         let config = read_config(
             9,
-            &[("supervisors", "2"), SEMI, ("acks", "3"), ("ack_on", "memory"), ("grace", "7ms")],
+            &[
+                ("supervisors", "2"),
+                SEMI,
+                ("acks", "3"),
+                ("ack_on", "memory"),
+                ("grace", "7ms"),
+            ],
         );
-        assert_eq!((config.replicas, config.supervisors, config.acks), (7, 2, 3));
+        assert_eq!(
+            (config.replicas, config.supervisors, config.acks),
+            (7, 2, 3)
+        );
         assert_eq!(
             (config.form, config.ack_on, config.fallback),
-            (ReplicationMode::SemiSynchronous, AckDurability::Memory, AckTimeoutFallback::Refuse)
+            (
+                ReplicationMode::SemiSynchronous,
+                AckDurability::Memory,
+                AckTimeoutFallback::Refuse
+            )
         );
         assert_eq!(config.grace, SimDuration::from_ms(7));
-        let config = read_config(6, &[ASYNCHRONOUS, ("transport", "poll"), ("fallback", "asynchronous")]);
+        let config = read_config(
+            6,
+            &[
+                ASYNCHRONOUS,
+                ("transport", "poll"),
+                ("fallback", "asynchronous"),
+            ],
+        );
         assert_eq!(
             (config.form, config.transport, config.fallback),
-            (ReplicationMode::Asynchronous, LogDelivery::Poll, AckTimeoutFallback::Asynchronous)
+            (
+                ReplicationMode::Asynchronous,
+                LogDelivery::Poll,
+                AckTimeoutFallback::Asynchronous
+            )
         );
-        let config = read_config(6, &[("supervisor_timeout_min", "8ms"), ("supervisor_timeout_max", "9ms")]);
-        assert_eq!((config.election_min.as_ns(), config.election_max.as_ns()), (8_000_000, 9_000_000));
+        let config = read_config(
+            6,
+            &[
+                ("supervisor_timeout_min", "8ms"),
+                ("supervisor_timeout_max", "9ms"),
+            ],
+        );
+        assert_eq!(
+            (config.election_min.as_ns(), config.election_max.as_ns()),
+            (8_000_000, 9_000_000)
+        );
     }
 
     #[test]
@@ -670,7 +887,11 @@ mod tests {
             (3, 3, &[SEMI, ("supervisors", "0")]),
             (5, 6, &[ASYNCHRONOUS]),
         ] {
-            assert_eq!(read_config(nodes, values).min_available_nodes(), enough, "{nodes} {values:?}");
+            assert_eq!(
+                read_config(nodes, values).min_available_nodes(),
+                enough,
+                "{nodes} {values:?}"
+            );
         }
     }
 
@@ -678,19 +899,37 @@ mod tests {
     fn max_recovery_time_covers_failover_and_catch_up() {
         let measure_recovery = |values: &[(&'static str, &str)]| {
             let config = read_config(6, values);
-            let (timeouts, none) = ((config.election_min, config.election_max), SimDuration::ZERO);
+            let (timeouts, none) = (
+                (config.election_min, config.election_max),
+                SimDuration::ZERO,
+            );
             let elections = estimate_election_time(4, config.supervisors, timeouts, none, none);
             (config.max_recovery_time(none, none) - elections).as_ns() / 1_000_000
         };
         assert_eq!(measure_recovery(&[]), 1_000 + 1_000 + 55_000 + 100 + 14_000);
-        assert_eq!(measure_recovery(&[SEMI, ("first_grace", "1ms")]), 1_000 + 1_000 + 15_000 + 100 + 10_000);
-        let poll = read_config(6, &[ASYNCHRONOUS, ("transport", "poll"), ("supervisors", "0")]);
-        assert_eq!(poll.max_recovery_time(SimDuration::ZERO, SimDuration::ZERO), SimDuration::from_ms(2_500));
+        assert_eq!(
+            measure_recovery(&[SEMI, ("first_grace", "1ms")]),
+            1_000 + 1_000 + 15_000 + 100 + 10_000
+        );
+        let poll = read_config(
+            6,
+            &[ASYNCHRONOUS, ("transport", "poll"), ("supervisors", "0")],
+        );
+        assert_eq!(
+            poll.max_recovery_time(SimDuration::ZERO, SimDuration::ZERO),
+            SimDuration::from_ms(2_500)
+        );
     }
 
-    fn list_invalid_keys(nodes: u32, values: &[(&'static str, &str)]) -> Vec<(&'static str, &'static str)> {
+    fn list_invalid_keys(
+        nodes: u32,
+        values: &[(&'static str, &str)],
+    ) -> Vec<(&'static str, &'static str)> {
         let problems = read_config(nodes, values).problems();
-        problems.into_iter().map(|problem| (problem.key, problem.against.unwrap_or_default())).collect()
+        problems
+            .into_iter()
+            .map(|problem| (problem.key, problem.against.unwrap_or_default()))
+            .collect()
     }
 
     #[test]
@@ -700,15 +939,35 @@ mod tests {
             (3, &[][..], "supervisors", "nodes"),
             (2, &[], "supervisors", "nodes"),
             (28, &[], "nodes", "supervisors"),
-            (25, &[("supervisors", "0"), ASYNCHRONOUS], "nodes", "supervisors"),
+            (
+                25,
+                &[("supervisors", "0"), ASYNCHRONOUS],
+                "nodes",
+                "supervisors",
+            ),
             (6, &[("supervisors", "0")], "supervisors", "form"),
             (6, &[("transport", "poll")], "transport", "form"),
             (6, &[("transport", "poll"), SEMI], "transport", "form"),
-            (6, &[ASYNCHRONOUS, ("transport", "poll"), ("poll_max", "999ms")], "poll_min", "poll_max"),
-            (6, &[("supervisor_timeout_max", "999ms")], "supervisor_timeout_min", "supervisor_timeout_max"),
+            (
+                6,
+                &[ASYNCHRONOUS, ("transport", "poll"), ("poll_max", "999ms")],
+                "poll_min",
+                "poll_max",
+            ),
+            (
+                6,
+                &[("supervisor_timeout_max", "999ms")],
+                "supervisor_timeout_min",
+                "supervisor_timeout_max",
+            ),
             (6, &[SEMI, ("acks", "3")], "acks", "nodes"),
             (6, &[("min_in_sync", "4")], "min_in_sync", "nodes"),
-            (6, &[("heartbeat_interval", "15000ms")], "heartbeat_interval", "grace"),
+            (
+                6,
+                &[("heartbeat_interval", "15000ms")],
+                "heartbeat_interval",
+                "grace",
+            ),
             (
                 6,
                 &[("heartbeat_interval", "2000ms"), ("ok_threshold", "1999ms")],
@@ -718,11 +977,25 @@ mod tests {
             (6, &[("ok_threshold", "15001ms")], "ok_threshold", "grace"),
             (6, &[("soft_lag", "63")], "hard_lag", "soft_lag"),
             (6, &[ASYNCHRONOUS, fenced], "reads", "form"),
-            (6, &[SEMI, ("fallback", "asynchronous"), fenced], "reads", "fallback"),
-            (6, &[SEMI, ("supervisors", "0"), fenced], "reads", "supervisors"),
+            (
+                6,
+                &[SEMI, ("fallback", "asynchronous"), fenced],
+                "reads",
+                "fallback",
+            ),
+            (
+                6,
+                &[SEMI, ("supervisors", "0"), fenced],
+                "reads",
+                "supervisors",
+            ),
             (6, &[SEMI, ("reads", "in-sync")], "reads", "form"),
         ] {
-            assert_eq!(list_invalid_keys(nodes, values), [(key, against)], "{nodes} {values:?}");
+            assert_eq!(
+                list_invalid_keys(nodes, values),
+                [(key, against)],
+                "{nodes} {values:?}"
+            );
         }
     }
 
@@ -733,8 +1006,22 @@ mod tests {
             (27, &[]),
             (6, &[SEMI, ("acks", "2")]),
             (6, &[("min_in_sync", "3"), ("soft_lag", "64")]),
-            (6, &[("heartbeat_interval", "14999ms"), ("ok_threshold", "15000ms")]),
-            (1, &[("supervisors", "0"), ASYNCHRONOUS, ("grace", "1ms"), ("poll_max", "1ms")]),
+            (
+                6,
+                &[
+                    ("heartbeat_interval", "14999ms"),
+                    ("ok_threshold", "15000ms"),
+                ],
+            ),
+            (
+                1,
+                &[
+                    ("supervisors", "0"),
+                    ASYNCHRONOUS,
+                    ("grace", "1ms"),
+                    ("poll_max", "1ms"),
+                ],
+            ),
         ] {
             assert_eq!(list_invalid_keys(nodes, values), [], "{values:?}");
         }
@@ -742,19 +1029,36 @@ mod tests {
 
     #[test]
     fn changed_keys_without_effect_are_reported() {
-        let all = [POLL_KEYS, PUSH_KEYS, ACK_KEYS, SET_KEYS, GRACE_KEYS, ELECTION_KEYS].concat();
+        let all = [
+            POLL_KEYS,
+            PUSH_KEYS,
+            ACK_KEYS,
+            SET_KEYS,
+            GRACE_KEYS,
+            ELECTION_KEYS,
+        ]
+        .concat();
         let find_keys_without_effect = |values: &[(&'static str, &str)], written: bool| {
             let mut given = parse_settings(values);
             let config = Config::from_settings(&given, 6, &[]);
             for key in &all {
                 let value = SettingValue::Count(7);
-                if written { given.insert_setting(key, value) } else { given.set_default_value(key, value) }
+                if written {
+                    given.insert_setting(key, value)
+                } else {
+                    given.set_default_value(key, value)
+                }
             }
             let found = config.find_keys_without_effect(&given).into_iter();
-            found.map(|problem| (problem.key, problem.against.unwrap())).collect::<Vec<_>>()
+            found
+                .map(|problem| (problem.key, problem.against.unwrap()))
+                .collect::<Vec<_>>()
         };
-        let of =
-            |keys: &[&'static str], against| keys.iter().map(move |key| (*key, against)).collect::<Vec<_>>();
+        let of = |keys: &[&'static str], against| {
+            keys.iter()
+                .map(move |key| (*key, against))
+                .collect::<Vec<_>>()
+        };
         assert_eq!(
             find_keys_without_effect(&[], true),
             [of(POLL_KEYS, "transport"), of(ACK_KEYS, "form")].concat()
@@ -778,28 +1082,51 @@ mod tests {
     #[test]
     fn leading_supervisor_needs_responses_in_time() {
         let find_conflict = |delay, service_time| {
-            let times = (SimDuration::from_ms(delay), SimDuration::from_ms(service_time));
+            let times = (
+                SimDuration::from_ms(delay),
+                SimDuration::from_ms(service_time),
+            );
             let problem = read_config(6, &[]).check_heartbeat_responses(times, "sync")?;
             Some((problem.key, problem.against?))
         };
         let conflict = Some(("supervisor_timeout_min", "sync"));
-        assert_eq!([find_conflict(999, 0), find_conflict(1_000, 0)], [None, conflict]);
-        assert_eq!([find_conflict(0, 49), find_conflict(0, 50)], [None, conflict]);
+        assert_eq!(
+            [find_conflict(999, 0), find_conflict(1_000, 0)],
+            [None, conflict]
+        );
+        assert_eq!(
+            [find_conflict(0, 49), find_conflict(0, 50)],
+            [None, conflict]
+        );
     }
 
     #[test]
     fn config_detects_impossible_elections() {
-        let (secs, lone) = (SimDuration::from_secs, read_config(6, &[("supervisors", "1")]));
+        let (secs, lone) = (
+            SimDuration::from_secs,
+            read_config(6, &[("supervisors", "1")]),
+        );
         let set = parse_settings(&[("supervisor_timeout_min", "1000ms")]);
-        let ends_early = |config: Config, end| config.check_run_length(&set, Some(secs(end))).is_some();
+        let ends_early =
+            |config: Config, end| config.check_run_length(&set, Some(secs(end))).is_some();
         assert!(ends_early(lone, 1) && !ends_early(lone, 2));
-        assert!(lone.check_run_length(&Settings::default(), Some(secs(1))).is_none());
-        assert!(!ends_early(read_config(6, &[("supervisors", "0"), ASYNCHRONOUS]), 1));
+        assert!(
+            lone.check_run_length(&Settings::default(), Some(secs(1)))
+                .is_none()
+        );
+        assert!(!ends_early(
+            read_config(6, &[("supervisors", "0"), ASYNCHRONOUS]),
+            1
+        ));
         assert!(
             read_config(6, &[]).find_message_loss_problem().is_some()
                 && lone.find_message_loss_problem().is_some()
         );
-        assert!(read_config(2, &[("supervisors", "1")]).find_message_loss_problem().is_none());
+        assert!(
+            read_config(2, &[("supervisors", "1")])
+                .find_message_loss_problem()
+                .is_none()
+        );
     }
 
     fn list_setting_combinations() -> Vec<Settings> {
@@ -813,8 +1140,9 @@ mod tests {
             // Testing all combinations of settings would take too long, so the test uses a sample.
             let step = combinations.len().div_ceil(400);
             let all = combinations.iter().step_by(step);
-            let more: Vec<_> =
-                all.flat_map(|base| variation.values.iter().map(move |value| with(base, value))).collect();
+            let more: Vec<_> = all
+                .flat_map(|base| variation.values.iter().map(move |value| with(base, value)))
+                .collect();
             combinations.extend(more);
         }
         combinations
@@ -830,8 +1158,15 @@ mod tests {
                 let config = Config::from_settings(settings, nodes, &[]);
                 assert_eq!(config.problems(), [], "{settings:?}");
                 assert!(!config.can_lose_writes(), "{settings:?}");
-                assert_eq!(config.find_keys_without_effect(settings), [], "{settings:?}");
-                assert_eq!(config.reads, Config::from_settings(&usual, nodes, &[]).reads);
+                assert_eq!(
+                    config.find_keys_without_effect(settings),
+                    [],
+                    "{settings:?}"
+                );
+                assert_eq!(
+                    config.reads,
+                    Config::from_settings(&usual, nodes, &[]).reads
+                );
             }
         }
     }
@@ -847,7 +1182,9 @@ mod tests {
                 (KeyKind::Count { min, max, .. }, SettingValue::Count(count)) => {
                     assert!((min..=max).contains(count));
                 }
-                (KeyKind::Choice(words), SettingValue::Text(word)) => assert!(words.contains(&word.as_str())),
+                (KeyKind::Choice(words), SettingValue::Text(word)) => {
+                    assert!(words.contains(&word.as_str()))
+                }
                 (kind, value) => panic!("{name} is {kind:?} and not {value}"),
             }
         }

@@ -11,7 +11,8 @@ use crate::protocols::moments;
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{self, CommandBatch, KvCommand, KvMachine, LogResponse, StateMachine};
 
-/// Positions are ordered by epoch, then by index. The log with the higher last position is more up to date.
+/// Positions are ordered by epoch, then by index. The log with the higher last position is more up
+/// to date.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Position {
     pub epoch: Epoch,
@@ -20,7 +21,8 @@ pub struct Position {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Command<C = KvCommand> {
-    /// `Begin` starts each epoch. The commit of the entry `Begin` also commits all entries of earlier epochs.
+    /// `Begin` starts each epoch. The commit of the entry `Begin` also commits all entries of
+    /// earlier epochs.
     Begin,
     OpenSession,
     Kv(C),
@@ -28,7 +30,11 @@ pub enum Command<C = KvCommand> {
 
 impl<C: Payload> Command<C> {
     pub(super) fn count_extra_bytes(&self) -> u32 {
-        if let Command::Kv(command) = self { count_extra_bytes(command) } else { 0 }
+        if let Command::Kv(command) = self {
+            count_extra_bytes(command)
+        } else {
+            0
+        }
     }
 
     fn apply<M: StateMachine<Command = C>>(
@@ -38,7 +44,9 @@ impl<C: Payload> Command<C> {
     ) -> Option<LogResponse<M::Answer>> {
         match self {
             Command::Begin => None,
-            Command::OpenSession => Some(LogResponse::Opened(machine.sessions_mut()?.open_session())),
+            Command::OpenSession => {
+                Some(LogResponse::Opened(machine.sessions_mut()?.open_session()))
+            }
             Command::Kv(command) if repeats_commands => machine.apply_without_session(command),
             Command::Kv(command) => machine.apply(command),
         }
@@ -71,7 +79,10 @@ pub struct Log<C = KvCommand> {
 
 impl<C> Default for Log<C> {
     fn default() -> Self {
-        Log { base: Default::default(), entries: Vec::new() }
+        Log {
+            base: Default::default(),
+            entries: Vec::new(),
+        }
     }
 }
 
@@ -79,7 +90,10 @@ impl<C: Clone> Log<C> {
     #[inline]
     pub fn last_position(&self) -> Position {
         let index = self.base.index + self.entries.len() as u64;
-        self.entries.last().map_or(self.base, |entry| Position { epoch: entry.epoch, index })
+        self.entries.last().map_or(self.base, |entry| Position {
+            epoch: entry.epoch,
+            index,
+        })
     }
 
     #[inline]
@@ -95,12 +109,18 @@ impl<C: Clone> Log<C> {
     }
 
     pub fn entries_from_index(&self, first: u64, max: usize) -> &[Entry<C>] {
-        let rest = self.find_entry_offset(first).and_then(|at| self.entries.get(at..)).unwrap_or(&[]);
+        let rest = self
+            .find_entry_offset(first)
+            .and_then(|at| self.entries.get(at..))
+            .unwrap_or(&[]);
         &rest[..rest.len().min(max)]
     }
 
     pub fn replace_entries_from(&mut self, first: u64, entries: &[Entry<C>]) {
-        let Some(offset) = self.find_entry_offset(first).filter(|at| *at <= self.entries.len()) else {
+        let Some(offset) = self
+            .find_entry_offset(first)
+            .filter(|at| *at <= self.entries.len())
+        else {
             let (base, last) = (self.base, self.last_position());
             panic!("entry {first} does not continue a log from {base:?} to {last:?}");
         };
@@ -109,22 +129,34 @@ impl<C: Clone> Log<C> {
     }
 
     pub fn remove_entries_up_to(&mut self, index: u64) {
-        let Some(offset) = self.find_entry_offset(index) else { return };
-        self.base = Position { epoch: self.entries[offset].epoch, index };
+        let Some(offset) = self.find_entry_offset(index) else {
+            return;
+        };
+        self.base = Position {
+            epoch: self.entries[offset].epoch,
+            index,
+        };
         self.entries.drain(..=offset);
     }
 
     /// Returns the last entry that this log can have in common with a log that ends at `end`.
     pub fn find_last_possible_common_entry(&self, end: Position) -> Position {
         // Epochs never decrease along the log.
-        let count = self.entries.partition_point(|entry| entry.epoch <= end.epoch);
+        let count = self
+            .entries
+            .partition_point(|entry| entry.epoch <= end.epoch);
         let index = (self.base.index + count as u64).min(end.index.max(self.base.index));
-        Position { epoch: self.epoch_at_index(index).unwrap_or_default(), index }
+        Position {
+            epoch: self.epoch_at_index(index).unwrap_or_default(),
+            index,
+        }
     }
 
     #[inline]
     fn find_entry_offset(&self, index: u64) -> Option<usize> {
-        index.checked_sub(self.base.index + 1).map(|offset| offset as usize)
+        index
+            .checked_sub(self.base.index + 1)
+            .map(|offset| offset as usize)
     }
 }
 
@@ -136,27 +168,50 @@ impl<M: StateMachine> Replica<M> {
         ctx: &mut Context<Self>,
     ) {
         self.log.replace_entries_from(first, entries.as_slice());
-        // Pending disk writes contain the replaced entries, and do not make the new entries durable.
+        // Pending disk writes contain the replaced entries, and do not make the new entries
+        // durable.
         self.durable = self.durable.min(first - 1);
-        self.unsynced.iter_mut().for_each(|(_, last)| *last = (*last).min(first - 1));
-        let record =
-            DiskRecord::Entries { first, entries: entries.clone(), commit: self.commit.min(first - 1) };
-        let acks_from_memory = matches!(self.role, Role::Secondary) && self.config.acknowledges_before_sync();
-        let ticket = if acks_from_memory { ctx.write(record) } else { ctx.persist(record) };
-        self.unsynced.push_back((ticket, self.log.last_position().index));
+        self.unsynced
+            .iter_mut()
+            .for_each(|(_, last)| *last = (*last).min(first - 1));
+        let record = DiskRecord::Entries {
+            first,
+            entries: entries.clone(),
+            commit: self.commit.min(first - 1),
+        };
+        let acks_from_memory =
+            matches!(self.role, Role::Secondary) && self.config.acknowledges_before_sync();
+        let ticket = if acks_from_memory {
+            ctx.write(record)
+        } else {
+            ctx.persist(record)
+        };
+        self.unsynced
+            .push_back((ticket, self.log.last_position().index));
         self.emit_appended_events(first, ctx);
         self.roll_back_state(first - 1, ctx);
     }
 
     pub(super) fn persist_epoch(&mut self, ctx: &mut Context<Self>) {
-        self.unsynced.push_back((ctx.persist(self.create_epoch_record()), self.log.last_position().index));
+        self.unsynced.push_back((
+            ctx.persist(self.create_epoch_record()),
+            self.log.last_position().index,
+        ));
     }
 
     fn create_epoch_record(&self) -> RecordOf<M> {
         let last = self.log.last_position().epoch;
         let forgets = self.config.bugs.has_bug(Bug::ForgetsEpoch) && last < self.epoch;
-        let (epoch, primary) = if forgets { (last, None) } else { (self.epoch, self.primary) };
-        DiskRecord::Epoch { epoch, primary, has_all_data: self.has_all_data }
+        let (epoch, primary) = if forgets {
+            (last, None)
+        } else {
+            (self.epoch, self.primary)
+        };
+        DiskRecord::Epoch {
+            epoch,
+            primary,
+            has_all_data: self.has_all_data,
+        }
     }
 
     pub(super) fn truncate_log_after(&mut self, index: u64, ctx: &mut Context<Self>) {
@@ -195,19 +250,37 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn commit_entries_up_to(&mut self, index: u64, ctx: &mut Context<Self>) {
-        assert!(index <= self.log.last_position().index, "the commit index never exceeds the last index");
+        assert!(
+            index <= self.log.last_position().index,
+            "the commit index never exceeds the last index"
+        );
         while self.commit < index {
-            let Some(entry) = self.log.entries_from_index(self.commit + 1, 1).first().cloned() else { break };
+            let Some(entry) = self
+                .log
+                .entries_from_index(self.commit + 1, 1)
+                .first()
+                .cloned()
+            else {
+                break;
+            };
             self.commit += 1;
-            let response =
-                entry.command.apply(&mut self.machine, self.config.bugs.has_bug(Bug::RepeatsCommands));
+            let response = entry.command.apply(
+                &mut self.machine,
+                self.config.bugs.has_bug(Bug::RepeatsCommands),
+            );
             if ctx.has_monitors() {
                 let (index, term, state) = (self.commit, entry.epoch.0, self.machine.digest());
                 let digest = hash_value(&entry.command);
-                ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Applied { index, term, digest, state }));
+                ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Applied {
+                    index,
+                    term,
+                    digest,
+                    state,
+                }));
             }
             if let Role::Primary(primary) = &mut self.role
-                && let (Some((client, id)), Some(response)) = (primary.take_client(self.commit), response)
+                && let (Some((client, id)), Some(response)) =
+                    (primary.take_client(self.commit), response)
             {
                 ctx.reply(client, id, response);
             }
@@ -222,35 +295,69 @@ impl<M: StateMachine> Replica<M> {
         let max = if ctx.has_monitors() { usize::MAX } else { 0 };
         for (index, entry) in (first..).zip(self.log.entries_from_index(first, max)) {
             let (term, digest) = (entry.epoch.0, hash_value(&entry.command));
-            ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Appended { index, term, digest }));
+            ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Appended {
+                index,
+                term,
+                digest,
+            }));
         }
     }
 
     #[inline]
     pub(super) fn last_index_in_snapshot(&self) -> u64 {
-        self.snapshot.as_ref().map_or(0, |snapshot| snapshot.covers.last.index)
+        self.snapshot
+            .as_ref()
+            .map_or(0, |snapshot| snapshot.covers.last.index)
     }
 
     #[cold]
     fn take_snapshot(&mut self, ctx: &mut Context<Self>) {
-        let Some(epoch) = self.log.epoch_at_index(self.commit) else { return };
-        let covers = SnapshotMetadata { last: Position { epoch, index: self.commit } };
-        self.snapshot =
-            Some(Arc::new(Snapshot::new(covers, COVERED_RANGE_BYTES, self.machine.create_snapshot())));
-        let max = if let Role::Primary(own) = &self.role { own.last_removable_index() } else { u64::MAX };
-        self.log.remove_entries_up_to(max.min(self.commit.saturating_sub(self.config.log_keep)));
+        let Some(epoch) = self.log.epoch_at_index(self.commit) else {
+            return;
+        };
+        let covers = SnapshotMetadata {
+            last: Position {
+                epoch,
+                index: self.commit,
+            },
+        };
+        self.snapshot = Some(Arc::new(Snapshot::new(
+            covers,
+            COVERED_RANGE_BYTES,
+            self.machine.create_snapshot(),
+        )));
+        let max = if let Role::Primary(own) = &self.role {
+            own.last_removable_index()
+        } else {
+            u64::MAX
+        };
+        self.log
+            .remove_entries_up_to(max.min(self.commit.saturating_sub(self.config.log_keep)));
         self.rewrite_journal(ctx);
         ctx.report_moment(&moments::COMPACTED, None);
     }
 
     pub(super) fn rewrite_journal(&mut self, ctx: &mut Context<Self>) {
         let base = self.log.base;
-        let snapshot = self.snapshot.clone().map(|snapshot| DiskRecord::Snapshot { snapshot, base });
+        let snapshot = self
+            .snapshot
+            .clone()
+            .map(|snapshot| DiskRecord::Snapshot { snapshot, base });
         let entries = Entries::from(self.log.entries.as_slice());
-        let entries = DiskRecord::Entries { first: base.index + 1, entries, commit: self.commit };
-        let ticket = ctx.compact(snapshot.into_iter().chain([self.create_epoch_record(), entries]).collect());
+        let entries = DiskRecord::Entries {
+            first: base.index + 1,
+            entries,
+            commit: self.commit,
+        };
+        let ticket = ctx.compact(
+            snapshot
+                .into_iter()
+                .chain([self.create_epoch_record(), entries])
+                .collect(),
+        );
         self.compaction = Some(ticket);
-        self.unsynced.push_back((ticket, self.log.last_position().index));
+        self.unsynced
+            .push_back((ticket, self.log.last_position().index));
     }
 
     pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot<M>>) {
@@ -260,10 +367,19 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn emit_restored_event(&self, ctx: &mut Context<Self>) {
-        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else { return };
-        let Position { epoch: Epoch(term), index } = snapshot.covers.last;
+        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else {
+            return;
+        };
+        let Position {
+            epoch: Epoch(term),
+            index,
+        } = snapshot.covers.last;
         let state = self.machine.digest();
-        ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Restored { index, term, state }));
+        ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Restored {
+            index,
+            term,
+            state,
+        }));
     }
 
     /// Returns the commit index, or `None` if a durable record is unreadable or missing.
@@ -271,16 +387,28 @@ impl<M: StateMachine> Replica<M> {
         let mut commit = 0;
         for record in records {
             match record {
-                Ok(DiskRecord::Epoch { epoch, primary, has_all_data }) => {
+                Ok(DiskRecord::Epoch {
+                    epoch,
+                    primary,
+                    has_all_data,
+                }) => {
                     (self.epoch, self.primary, self.has_all_data) = (epoch, primary, has_all_data);
                 }
                 Ok(DiskRecord::Snapshot { snapshot, base }) => {
-                    self.log = Log { base, entries: Vec::new() };
+                    self.log = Log {
+                        base,
+                        entries: Vec::new(),
+                    };
                     commit = snapshot.covers.last.index;
                     self.restore_snapshot(snapshot);
                 }
-                Ok(DiskRecord::Entries { first, entries, commit: known }) => {
-                    let is_valid = first > self.log.base.index && first <= self.log.last_position().index + 1;
+                Ok(DiskRecord::Entries {
+                    first,
+                    entries,
+                    commit: known,
+                }) => {
+                    let is_valid =
+                        first > self.log.base.index && first <= self.log.last_position().index + 1;
                     is_valid.then(|| self.log.replace_entries_from(first, entries.as_slice()))?;
                     commit = known.max(commit);
                 }
@@ -315,7 +443,11 @@ impl<M: StateMachine> ReplicatedLog for Replica<M> {
     fn find_surviving_machine(nodes: &[&Self]) -> Option<M> {
         let node = nodes.iter().max_by_key(|node| {
             let last = node.log.last_position();
-            (last.epoch, matches!(node.role, Role::Primary(_)), last.index)
+            (
+                last.epoch,
+                matches!(node.role, Role::Primary(_)),
+                last.index,
+            )
         })?;
 
         let mut machine = node.machine.clone();
@@ -331,28 +463,52 @@ mod tests {
     use super::*;
 
     fn create_log_with_epochs(epochs: &[u64]) -> Log {
-        let entries = epochs.iter().map(|epoch| Entry { epoch: Epoch(*epoch), command: Command::Begin });
-        Log { entries: entries.collect(), ..Log::default() }
+        let entries = epochs.iter().map(|epoch| Entry {
+            epoch: Epoch(*epoch),
+            command: Command::Begin,
+        });
+        Log {
+            entries: entries.collect(),
+            ..Log::default()
+        }
     }
 
     fn create_log_position(epoch: u64, index: u64) -> Position {
-        Position { epoch: Epoch(epoch), index }
+        Position {
+            epoch: Epoch(epoch),
+            index,
+        }
     }
 
     #[test]
     fn search_for_a_common_entry_skips_later_epochs() {
         let mut log = create_log_with_epochs(&[1, 1, 2, 4, 4, 4]);
-        assert_eq!(log.find_last_possible_common_entry(create_log_position(3, 9)), create_log_position(2, 3));
-        assert_eq!(log.find_last_possible_common_entry(create_log_position(4, 5)), create_log_position(4, 5));
-        assert_eq!(log.find_last_possible_common_entry(create_log_position(9, 9)), create_log_position(4, 6));
-        assert_eq!(log.find_last_possible_common_entry(create_log_position(0, 9)), Position::default());
+        assert_eq!(
+            log.find_last_possible_common_entry(create_log_position(3, 9)),
+            create_log_position(2, 3)
+        );
+        assert_eq!(
+            log.find_last_possible_common_entry(create_log_position(4, 5)),
+            create_log_position(4, 5)
+        );
+        assert_eq!(
+            log.find_last_possible_common_entry(create_log_position(9, 9)),
+            create_log_position(4, 6)
+        );
+        assert_eq!(
+            log.find_last_possible_common_entry(create_log_position(0, 9)),
+            Position::default()
+        );
         log.remove_entries_up_to(4);
         assert_eq!(
             log.find_last_possible_common_entry(create_log_position(1, 2)),
             create_log_position(4, 4),
             "the log knows nothing before its base"
         );
-        assert_eq!(log.find_last_possible_common_entry(create_log_position(4, 5)), create_log_position(4, 5));
+        assert_eq!(
+            log.find_last_possible_common_entry(create_log_position(4, 5)),
+            create_log_position(4, 5)
+        );
     }
 
     #[test]
@@ -360,16 +516,37 @@ mod tests {
         let mut log = create_log_with_epochs(&[1, 1, 2, 3]);
         log.remove_entries_up_to(3);
         log.remove_entries_up_to(2);
-        assert_eq!((log.base, log.last_position()), (create_log_position(2, 3), create_log_position(3, 4)));
         assert_eq!(
-            (log.epoch_at_index(3), log.epoch_at_index(2), log.epoch_at_index(5)),
+            (log.base, log.last_position()),
+            (create_log_position(2, 3), create_log_position(3, 4))
+        );
+        assert_eq!(
+            (
+                log.epoch_at_index(3),
+                log.epoch_at_index(2),
+                log.epoch_at_index(5)
+            ),
             (Some(Epoch(2)), None, None)
         );
-        assert_eq!((log.entries_from_index(3, 9).len(), log.entries_from_index(4, 9).len()), (0, 1));
+        assert_eq!(
+            (
+                log.entries_from_index(3, 9).len(),
+                log.entries_from_index(4, 9).len()
+            ),
+            (0, 1)
+        );
         log.remove_entries_up_to(4);
         assert_eq!(log.last_position(), create_log_position(3, 4));
-        log.replace_entries_from(5, &[Entry { epoch: Epoch(7), command: Command::Begin }]);
-        assert!(log.contains(create_log_position(7, 5)) && !log.contains(create_log_position(3, 5)));
+        log.replace_entries_from(
+            5,
+            &[Entry {
+                epoch: Epoch(7),
+                command: Command::Begin,
+            }],
+        );
+        assert!(
+            log.contains(create_log_position(7, 5)) && !log.contains(create_log_position(3, 5))
+        );
     }
 
     #[test]

@@ -17,24 +17,57 @@ pub enum Message<C = KvCommand, S = Snapshot> {
     /// A replica sends a request to a supervisor.
     Ask { request_id: u64, request: KvRequest },
     /// A supervisor responds to an `Ask` message.
-    Told { request_id: u64, response: KvResponse },
+    Told {
+        request_id: u64,
+        response: KvResponse,
+    },
     /// The primary replicates the entries after `prev`. An `Append` without entries is a heartbeat.
-    /// `incarnation` counts the receiver's starts, and is 0 while the primary does not know the commit index.
-    Append { epoch: Epoch, prev: Position, entries: Entries<C>, commit: u64, round: u64, incarnation: u64 },
+    /// `incarnation` counts the receiver's starts, and is 0 while the primary does not know the
+    /// commit index.
+    Append {
+        epoch: Epoch,
+        prev: Position,
+        entries: Entries<C>,
+        commit: u64,
+        round: u64,
+        incarnation: u64,
+    },
     /// A secondary responds to an `Append` or to a complete snapshot.
-    Appended { epoch: Epoch, round: u64, incarnation: u64, has_all_data: bool, result: AppendResult },
+    Appended {
+        epoch: Epoch,
+        round: u64,
+        incarnation: u64,
+        has_all_data: bool,
+        result: AppendResult,
+    },
     /// The sender rejects a message, because the sender knows a later epoch or is not the primary.
-    Deposed { epoch: Epoch, primary: Option<NodeId> },
+    Deposed {
+        epoch: Epoch,
+        primary: Option<NodeId>,
+    },
     /// A polling secondary requests the entries after a position.
     Fetch { epoch: Epoch, after: Position },
-    /// The primary sends a chunk of a snapshot. The receiver installs the snapshot after the last chunk.
-    InstallSnapshot { epoch: Epoch, snapshot: Arc<S>, offset: u64, length: u32 },
+    /// The primary sends a chunk of a snapshot. The receiver installs the snapshot after the last
+    /// chunk.
+    InstallSnapshot {
+        epoch: Epoch,
+        snapshot: Arc<S>,
+        offset: u64,
+        length: u32,
+    },
     /// `received` counts the bytes that arrived without a gap.
-    SnapshotReceived { epoch: Epoch, last: u64, received: u64 },
+    SnapshotReceived {
+        epoch: Epoch,
+        last: u64,
+        received: u64,
+    },
     /// A forced failover requests the status of each replica.
     HowFar { request_id: u64 },
     /// A replica responds to a `HowFar` message with its status.
-    SoFar { request_id: u64, status: ReplicaStatus },
+    SoFar {
+        request_id: u64,
+        status: ReplicaStatus,
+    },
     /// In a cluster without supervisors, the sender announces a new primary.
     Follow { epoch: Epoch, primary: NodeId },
 }
@@ -56,18 +89,31 @@ pub enum AppendResult {
     Conflict { prev: u64, at_most: Position },
 }
 
-/// `Entries` replaces the log from index `first` on, and `Snapshot` replaces the entries up to `base`.
+/// `Entries` replaces the log from index `first` on, and `Snapshot` replaces the entries up to
+/// `base`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum DiskRecord<C = KvCommand, S = Snapshot> {
-    Epoch { epoch: Epoch, primary: Option<NodeId>, has_all_data: bool },
-    Entries { first: u64, entries: Entries<C>, commit: u64 },
-    Snapshot { snapshot: Arc<S>, base: Position },
+    Epoch {
+        epoch: Epoch,
+        primary: Option<NodeId>,
+        has_all_data: bool,
+    },
+    Entries {
+        first: u64,
+        entries: Entries<C>,
+        commit: u64,
+    },
+    Snapshot {
+        snapshot: Arc<S>,
+        base: Position,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Timer {
     Heartbeat,
-    /// A primary sends heartbeats, and a secondary without supervisors resends `Follow` to a new primary.
+    /// A primary sends heartbeats, and a secondary without supervisors resends `Follow` to a new
+    /// primary.
     Push,
     Poll,
     RequestTimeout,
@@ -80,15 +126,34 @@ pub type RecordOf<M> = DiskRecord<<M as StateMachine>::Command, Snapshot<M>>;
 
 impl Message {
     pub const KINDS: &'static [&'static str] = concat_slices![
-        &["Heartbeat", "Assigned", "Ask", "Told", "Append", "Appended", "Deposed", "Fetch"],
-        &["InstallSnapshot", "SnapshotReceived", "HowFar", "SoFar", "Follow"],
+        &[
+            "Heartbeat",
+            "Assigned",
+            "Ask",
+            "Told",
+            "Append",
+            "Appended",
+            "Deposed",
+            "Fetch"
+        ],
+        &[
+            "InstallSnapshot",
+            "SnapshotReceived",
+            "HowFar",
+            "SoFar",
+            "Follow"
+        ],
     ];
 }
 
 const ENTRY_BYTES: u32 = 45;
 
 fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
-    entries.as_slice().iter().map(|entry| ENTRY_BYTES + entry.command.count_extra_bytes()).sum()
+    entries
+        .as_slice()
+        .iter()
+        .map(|entry| ENTRY_BYTES + entry.command.count_extra_bytes())
+        .sum()
 }
 
 payload_sizes! { impl[M: StateMachine] MessageOf<M> as Message:

@@ -1,6 +1,7 @@
 //! Primary/secondary replication: asynchronous, semi-synchronous, or with an in-sync set.
 //!
-//! The *secondaries* copy the log of the *primary*. An acknowledged write is durable on these replicas:
+//! The *secondaries* copy the log of the *primary*. An acknowledged write is durable on these
+//! replicas:
 //!
 //! | form | replicas | as in |
 //! |---|---|---|
@@ -8,8 +9,9 @@
 //! | semi-synchronous | the primary and some secondaries | MySQL |
 //! | in-sync | every member of the in-sync set | ArangoDB, Kafka, PacificA |
 //!
-//! *Supervisors* store no client data, but agree on the primary of each epoch and replace a failed primary.
-//! Replicas reject messages from earlier epochs. Without supervisors, operators appoint the primary.
+//! *Supervisors* store no client data, but agree on the primary of each epoch and replace a failed
+//! primary. Replicas reject messages from earlier epochs. Without supervisors, operators appoint
+//! the primary.
 
 pub mod admin;
 pub mod config;

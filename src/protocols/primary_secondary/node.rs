@@ -1,20 +1,21 @@
 //! Each node is a replica or a supervisor.
 //!
-//! The supervisors store the current primary and in-sync set in a replicated key-value store. Each supervisor
-//! runs one node of the replication protocol [`SupervisorProtocol`], which numbers the supervisors from 0.
+//! The supervisors store the current primary and in-sync set in a replicated key-value store. Each
+//! supervisor runs one node of the replication protocol [`SupervisorProtocol`], which numbers the
+//! supervisors from 0.
 
 use std::cell::RefCell;
 
 use super::{
-    Admin, Assignment, Config, Message, MessageOf, RecordOf, Replica, ReplicationMode, Supervisor, Timer,
-    WITH_DATA,
+    Admin, Assignment, Config, Message, MessageOf, RecordOf, Replica, ReplicationMode, Supervisor,
+    Timer, WITH_DATA,
 };
 use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
 use crate::history::Value;
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{
-    AbstractState, Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId, ResponseDestination,
-    describe_in_cluster,
+    AbstractState, Boot, Context, Either, OutputWrapper, Process, Quorum, RequestId,
+    ResponseDestination, describe_in_cluster,
 };
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{KvRequest, KvResponse, LogRequest, LogResponse, StateMachine};
@@ -61,12 +62,18 @@ pub struct PrimarySecondary<R, G> {
 #[derive(Clone, Debug)]
 enum NodeRole<R, G> {
     Replica(R),
-    Supervisor { supervisor: Box<Supervisor>, group: G, scope: GroupOutputWrapper },
+    Supervisor {
+        supervisor: Box<Supervisor>,
+        group: G,
+        scope: GroupOutputWrapper,
+    },
 }
 
 struct ReplicaOutputWrapper;
 
-impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, R> for ReplicaOutputWrapper {
+impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, R>
+    for ReplicaOutputWrapper
+{
     fn wrap_message(&self, inner: R::Message) -> Either<R::Message, G::Message> {
         Either::First(inner)
     }
@@ -92,7 +99,9 @@ struct GroupOutputWrapper {
     local_responses: RefCell<Vec<(u64, KvResponse)>>,
 }
 
-impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, G> for GroupOutputWrapper {
+impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, G>
+    for GroupOutputWrapper
+{
     fn wrap_message(&self, inner: G::Message) -> Either<R::Message, G::Message> {
         Either::Second(inner)
     }
@@ -125,10 +134,18 @@ impl<R: DataNode, G: SupervisorProtocol> OutputWrapper<PrimarySecondary<R, G>, G
     ) -> ResponseDestination<PrimarySecondary<R, G>> {
         let (node, request_id) = (NodeId(node.0), id.0);
         if node == self.id {
-            self.local_responses.borrow_mut().push((request_id, response));
+            self.local_responses
+                .borrow_mut()
+                .push((request_id, response));
             return ResponseDestination::Discarded;
         }
-        ResponseDestination::Node(node, Either::First(Message::Told { request_id, response }))
+        ResponseDestination::Node(
+            node,
+            Either::First(Message::Told {
+                request_id,
+                response,
+            }),
+        )
     }
 }
 
@@ -151,18 +168,28 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
         match (&mut self.role, message) {
             (NodeRole::Replica(replica), Either::First(message)) => {
-                ctx.run_process(&ReplicaOutputWrapper, |ctx| replica.on_message(from, message, ctx));
+                ctx.run_process(&ReplicaOutputWrapper, |ctx| {
+                    replica.on_message(from, message, ctx)
+                });
             }
             (_, Either::Second(message)) => {
                 let from = NodeId(from.0 - self.config.replicas);
                 self.run_group(ctx, |group, ctx| group.on_message(from, message, ctx));
             }
-            (NodeRole::Supervisor { .. }, Either::First(Message::Ask { request_id, request })) => {
+            (
+                NodeRole::Supervisor { .. },
+                Either::First(Message::Ask {
+                    request_id,
+                    request,
+                }),
+            ) => {
                 let (client, id) = (ClientId(from.0), RequestId(request_id));
                 self.run_group(ctx, |group, ctx| group.on_request(client, id, request, ctx));
             }
             (NodeRole::Supervisor { .. }, Either::First(message)) => {
-                self.run_supervisor(ctx, |supervisor, ctx| supervisor.on_message(from, &message, ctx));
+                self.run_supervisor(ctx, |supervisor, ctx| {
+                    supervisor.on_message(from, &message, ctx)
+                });
             }
         }
     }
@@ -177,11 +204,20 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: R::Request, ctx: &mut Context<Self>) {
-        ctx.run_process(&ReplicaOutputWrapper, |ctx: &mut Context<R>| match &mut self.role {
-            NodeRole::Replica(replica) => replica.on_request(client, id, request, ctx),
-            NodeRole::Supervisor { supervisor, .. } => supervisor.on_request(client, id, ctx),
-        });
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: R::Request,
+        ctx: &mut Context<Self>,
+    ) {
+        ctx.run_process(
+            &ReplicaOutputWrapper,
+            |ctx: &mut Context<R>| match &mut self.role {
+                NodeRole::Replica(replica) => replica.on_request(client, id, request, ctx),
+                NodeRole::Supervisor { supervisor, .. } => supervisor.on_request(client, id, ctx),
+            },
+        );
     }
 
     fn on_admin(&mut self, command: Admin, ctx: &mut Context<Self>) {
@@ -189,7 +225,12 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
     }
 
     /// On a supervisor, only the replication protocol writes to the disk.
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         self.run_replica(ctx, |replica, ctx| replica.on_durable(write, result, ctx));
         self.run_group(ctx, |group, ctx| group.on_durable(write, result, ctx));
     }
@@ -218,7 +259,10 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
             NodeRole::Supervisor { group, .. } => {
                 let assignment = read_stored_assignment(group).flatten();
                 let in_sync = assignment.filter(|_| self.config.form == ReplicationMode::InSync);
-                in_sync.iter().map(|known| known.in_sync.iter(self.config.replicas).collect()).collect()
+                in_sync
+                    .iter()
+                    .map(|known| known.in_sync.iter(self.config.replicas).collect())
+                    .collect()
             }
         };
         if self.config.supervisors > 0 {
@@ -227,26 +271,41 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         sets
     }
 
-    /// Returns the quorums that writes need, or those of a failover if the primary cannot commit writes.
+    /// Returns the quorums that writes need, or those of a failover if the primary cannot commit
+    /// writes.
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let config = &available.first()?.1.config;
-        let replicas = available.iter().filter_map(|(id, node)| Some((*id, node.as_replica()?)));
+        let replicas = available
+            .iter()
+            .filter_map(|(id, node)| Some((*id, node.as_replica()?)));
         let of_primary = R::quorums(&replicas.collect::<Vec<_>>());
         let up: Vec<NodeId> = available.iter().map(|(id, _)| *id).collect();
-        let (with_data, of_primary): (Vec<Quorum>, Vec<Quorum>) =
-            of_primary.into_iter().flatten().partition(|quorum| quorum.role == WITH_DATA);
-        let can_continue = !of_primary.is_empty() && of_primary.iter().all(|quorum| quorum.is_met(&up));
+        let (with_data, of_primary): (Vec<Quorum>, Vec<Quorum>) = of_primary
+            .into_iter()
+            .flatten()
+            .partition(|quorum| quorum.role == WITH_DATA);
+        let can_continue =
+            !of_primary.is_empty() && of_primary.iter().all(|quorum| quorum.is_met(&up));
         if config.supervisors == 0 || can_continue {
             return Some(of_primary).filter(|quorums| !quorums.is_empty());
         }
-        let mut quorums = vec![Quorum::majority("supervisors", config.supervisor_ids().collect())];
+        let mut quorums = vec![Quorum::majority(
+            "supervisors",
+            config.supervisor_ids().collect(),
+        )];
         let has_data = |node: &NodeId| with_data.iter().all(|quorum| quorum.members.contains(node));
         quorums.extend(with_data.iter().cloned());
         let assignments = available.iter().filter_map(|(_, node)| {
-            let NodeRole::Supervisor { supervisor, group, .. } = &node.role else { return None };
+            let NodeRole::Supervisor {
+                supervisor, group, ..
+            } = &node.role
+            else {
+                return None;
+            };
             Some((read_stored_assignment(group)?, supervisor))
         });
-        let latest = assignments.max_by_key(|(assignment, _)| assignment.map(|known| known.revision));
+        let latest =
+            assignments.max_by_key(|(assignment, _)| assignment.map(|known| known.revision));
         if let Some((assignment, supervisor)) = latest {
             quorums.extend(supervisor.failover_quorums(assignment, has_data));
         }
@@ -270,7 +329,11 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
 /// Returns `Some(None)` if the supervisors have not stored an assignment yet.
 fn read_stored_assignment<G: SupervisorProtocol>(group: &G) -> Option<Option<Assignment>> {
     let register = group.replica_values(1)?.into_iter().next()?;
-    Some(if let Value::Int(packed) = register { Some(Assignment::decode_roles(packed)) } else { None })
+    Some(if let Value::Int(packed) = register {
+        Some(Assignment::decode_roles(packed))
+    } else {
+        None
+    })
 }
 
 impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
@@ -281,56 +344,108 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
         start_replica: impl FnOnce(&Config, Boot<R::Record>, &mut Context<R>) -> R,
         ctx: &mut Context<Self>,
     ) -> Self {
-        let ClusterConfig { replicas: cluster, group } = config;
+        let ClusterConfig {
+            replicas: cluster,
+            group,
+        } = config;
         if ctx.id().0 < cluster.replicas {
             let own = boot.select_nested_process_records(Some, |r| {
-                if let Either::First(own) = r { Some(own.clone()) } else { None }
+                if let Either::First(own) = r {
+                    Some(own.clone())
+                } else {
+                    None
+                }
             });
-            let replica = ctx.run_process(&ReplicaOutputWrapper, |ctx| start_replica(cluster, own, ctx));
-            return PrimarySecondary { config: *cluster, role: NodeRole::Replica(replica) };
+            let replica = ctx.run_process(&ReplicaOutputWrapper, |ctx| {
+                start_replica(cluster, own, ctx)
+            });
+            return PrimarySecondary {
+                config: *cluster,
+                role: NodeRole::Replica(replica),
+            };
         }
         let own = boot.select_nested_process_records(Some, |r| {
-            if let Either::Second(own) = r { Some(own.clone()) } else { None }
+            if let Either::Second(own) = r {
+                Some(own.clone())
+            } else {
+                None
+            }
         });
         let supervisor = ctx.run_process(&ReplicaOutputWrapper, |ctx: &mut Context<R>| {
             Box::new(Supervisor::start(cluster, boot.incarnation, ctx))
         });
         let (id, first, local_responses) = (ctx.id(), cluster.replicas, RefCell::default());
-        let scope = GroupOutputWrapper { id, first, local_responses };
+        let scope = GroupOutputWrapper {
+            id,
+            first,
+            local_responses,
+        };
         let group = ctx.run_process(&scope, |ctx| G::start(group, own, ctx));
-        let role = NodeRole::Supervisor { supervisor, group, scope };
-        let mut node = PrimarySecondary { config: *cluster, role };
+        let role = NodeRole::Supervisor {
+            supervisor,
+            group,
+            scope,
+        };
+        let mut node = PrimarySecondary {
+            config: *cluster,
+            role,
+        };
         node.execute_local_requests(ctx);
         node
     }
 
     pub fn as_replica_mut(&mut self) -> Option<&mut R> {
-        if let NodeRole::Replica(replica) = &mut self.role { Some(replica) } else { None }
+        if let NodeRole::Replica(replica) = &mut self.role {
+            Some(replica)
+        } else {
+            None
+        }
     }
 
     pub fn as_replica(&self) -> Option<&R> {
-        if let NodeRole::Replica(replica) = &self.role { Some(replica) } else { None }
+        if let NodeRole::Replica(replica) = &self.role {
+            Some(replica)
+        } else {
+            None
+        }
     }
 
     fn run_replica(&mut self, ctx: &mut Context<Self>, f: impl FnOnce(&mut R, &mut Context<R>)) {
-        let NodeRole::Replica(replica) = &mut self.role else { return };
+        let NodeRole::Replica(replica) = &mut self.role else {
+            return;
+        };
         ctx.run_process(&ReplicaOutputWrapper, |ctx| f(replica, ctx));
     }
 
-    fn run_supervisor(&mut self, ctx: &mut Context<Self>, f: impl FnOnce(&mut Supervisor, &mut Context<R>)) {
-        let NodeRole::Supervisor { supervisor, .. } = &mut self.role else { return };
+    fn run_supervisor(
+        &mut self,
+        ctx: &mut Context<Self>,
+        f: impl FnOnce(&mut Supervisor, &mut Context<R>),
+    ) {
+        let NodeRole::Supervisor { supervisor, .. } = &mut self.role else {
+            return;
+        };
         ctx.run_process(&ReplicaOutputWrapper, |ctx| f(supervisor, ctx));
         self.execute_local_requests(ctx);
     }
 
     fn run_group(&mut self, ctx: &mut Context<Self>, f: impl FnOnce(&mut G, &mut Context<G>)) {
-        let NodeRole::Supervisor { group, scope, .. } = &mut self.role else { return };
+        let NodeRole::Supervisor { group, scope, .. } = &mut self.role else {
+            return;
+        };
         ctx.run_process(&*scope, |ctx| f(group, ctx));
         self.execute_local_requests(ctx);
     }
 
     fn execute_local_requests(&mut self, ctx: &mut Context<Self>) {
-        let NodeRole::Supervisor { supervisor, group, scope } = &mut self.role else { return };
+        let NodeRole::Supervisor {
+            supervisor,
+            group,
+            scope,
+        } = &mut self.role
+        else {
+            return;
+        };
         let own_client = ClientId(ctx.id().0);
         loop {
             let responses = scope.local_responses.take();
@@ -340,8 +455,13 @@ impl<R: DataNode, G: SupervisorProtocol> PrimarySecondary<R, G> {
                     supervisor.on_response(request_id, response, ctx);
                 }
             });
-            let Some((request_id, request)) = supervisor.register_client.local_request.take() else { return };
-            ctx.run_process(&*scope, |ctx| group.on_request(own_client, RequestId(request_id), request, ctx));
+            let Some((request_id, request)) = supervisor.register_client.local_request.take()
+            else {
+                return;
+            };
+            ctx.run_process(&*scope, |ctx| {
+                group.on_request(own_client, RequestId(request_id), request, ctx)
+            });
         }
     }
 }

@@ -1,18 +1,19 @@
 //! The primary accepts and replicates writes, and maintains the in-sync set.
 //!
-//! Each member of the *in-sync set* has every acknowledged write. A slow secondary leaves and rejoins the
-//! in-sync set in four steps:
+//! Each member of the *in-sync set* has every acknowledged write. A slow secondary leaves and
+//! rejoins the in-sync set in four steps:
 //!
 //! 1. The primary asks the supervisors to remove the secondary from the in-sync set.
-//! 2. Until the supervisors remove the secondary, it could become the primary, so writes need its response.
+//! 2. Until the supervisors remove the secondary, it could become the primary, so writes need its
+//!    response.
 //! 3. During the *soft stop*, the primary keeps the log entries that the secondary still lacks.
 //! 4. During the *hard stop*, new writes wait until the secondary has rejoined the in-sync set.
 
 use std::collections::VecDeque;
 
 use super::{
-    AckTimeoutFallback, AppendResult, Bug, Command, Config, Entries, Entry, Handover, Message, MessageOf,
-    PendingReads, Position, Replica, ReplicationMode, Role, SnapshotMetadata, Timer,
+    AckTimeoutFallback, AppendResult, Bug, Command, Config, Entries, Entry, Handover, Message,
+    MessageOf, PendingReads, Position, Replica, ReplicationMode, Role, SnapshotMetadata, Timer,
 };
 use crate::base::{NodeId, SimTime};
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
@@ -26,18 +27,22 @@ pub(super) struct PrimaryState<M: StateMachine> {
     pub(super) progress: Vec<SecondaryProgress<M>>,
     pub(super) first_index: u64,
     since: SimTime,
-    /// The index of each uncommitted entry, the time of its append, and the client that requested the entry.
+    /// The index of each uncommitted entry, the time of its append, and the client that requested
+    /// the entry.
     uncommitted: VecDeque<(u64, SimTime, Option<RequestOrigin>)>,
     delayed_writes: Vec<(RequestOrigin, LogRequest<M::Command>)>,
     pub(super) reads: PendingReads,
     rejoining: Option<Rejoining>,
     change_requested_at: SimTime,
     pub(super) handover: Option<Handover>,
-    /// True if `ack_timeout` has passed and the primary acknowledges writes without waiting for secondaries.
+    /// True if `ack_timeout` has passed and the primary acknowledges writes without waiting for
+    /// secondaries.
     has_fallen_back: bool,
-    /// With the planted bug [`Bug::DropsLocally`], the in-sync set changes before the supervisors agree.
+    /// With the planted bug [`Bug::DropsLocally`], the in-sync set changes before the supervisors
+    /// agree.
     assumes_agreement: bool,
-    /// With the planted bug [`Bug::IgnoresRefusal`], the primary ignores secondaries that know a later epoch.
+    /// With the planted bug [`Bug::IgnoresRefusal`], the primary ignores secondaries that know a
+    /// later epoch.
     pub(super) ignored: NodeSet,
 }
 
@@ -50,16 +55,21 @@ struct Rejoining {
 
 impl<M: StateMachine> PrimaryState<M> {
     pub(super) fn take_client(&mut self, index: u64) -> Option<RequestOrigin> {
-        self.uncommitted.front().filter(|(first, ..)| *first == index)?;
+        self.uncommitted
+            .front()
+            .filter(|(first, ..)| *first == index)?;
         self.uncommitted.pop_front()?.2
     }
 
     pub(super) fn delays_new_writes(&self) -> bool {
-        self.rejoining.is_some_and(|rejoining| rejoining.hard_stop_since.is_some())
+        self.rejoining
+            .is_some_and(|rejoining| rejoining.hard_stop_since.is_some())
     }
 
     pub(super) fn last_removable_index(&self) -> u64 {
-        self.rejoining.map_or(u64::MAX, |rejoining| self.progress[rejoining.node.index()].matched)
+        self.rejoining.map_or(u64::MAX, |rejoining| {
+            self.progress[rejoining.node.index()].matched
+        })
     }
 }
 
@@ -67,11 +77,17 @@ impl<M: StateMachine> Replica<M> {
     pub(super) fn become_primary(&mut self, ctx: &mut Context<Self>) {
         let (now, last) = (ctx.now(), self.log.last_position().index);
         self.role = Role::Primary(Box::new(PrimaryState {
-            progress: vec![SecondaryProgress::new(&self.config, last); self.config.replicas as usize],
+            progress: vec![
+                SecondaryProgress::new(&self.config, last);
+                self.config.replicas as usize
+            ],
             first_index: last + 1,
             since: now,
             // A response to an earlier incarnation of the primary never confirms reads.
-            reads: PendingReads { round: self.incarnation << 32, ..PendingReads::default() },
+            reads: PendingReads {
+                round: self.incarnation << 32,
+                ..PendingReads::default()
+            },
             change_requested_at: now,
             uncommitted: VecDeque::new(),
             delayed_writes: Vec::new(),
@@ -86,19 +102,31 @@ impl<M: StateMachine> Replica<M> {
         self.emit_role_event(monitor::Role::Leader, ctx);
         self.propose(Command::Begin, None, ctx);
         if self.config.pushes_entries() {
-            self.other_replicas().for_each(|node| self.send_append_message(node, ctx));
+            self.other_replicas()
+                .for_each(|node| self.send_append_message(node, ctx));
         }
         ctx.set_timer(Timer::Push, self.config.push_interval);
         ctx.report_moment(&moments::ELECTED, self.previous_primary);
     }
 
     pub(super) fn step_down(&mut self, ctx: &mut Context<Self>) {
-        let Role::Primary(primary) = std::mem::replace(&mut self.role, Role::Secondary) else { return };
+        let Role::Primary(primary) = std::mem::replace(&mut self.role, Role::Secondary) else {
+            return;
+        };
         ctx.cancel_timer(Timer::Push);
-        let PrimaryState { uncommitted, delayed_writes, reads, .. } = *primary;
+        let PrimaryState {
+            uncommitted,
+            delayed_writes,
+            reads,
+            ..
+        } = *primary;
         let writes = uncommitted.into_iter().filter_map(|(.., caller)| caller);
         let delayed = delayed_writes.into_iter().map(|(caller, _)| caller);
-        let reads = reads.in_round.into_iter().chain(reads.queued).map(|(read, _)| (read.client, read.id));
+        let reads = reads
+            .in_round
+            .into_iter()
+            .chain(reads.queued)
+            .map(|(read, _)| (read.client, read.id));
         let leader = self.primary.filter(|primary| *primary != self.id);
         for (client, id) in writes.chain(delayed).chain(reads) {
             ctx.reply(client, id, LogResponse::NotLeader { leader });
@@ -114,7 +142,9 @@ impl<M: StateMachine> Replica<M> {
     ) {
         let rejects_writes = self.has_too_few_in_sync_replicas()
             || self.has_ack_timed_out(AckTimeoutFallback::Refuse, ctx.now());
-        let Role::Primary(primary) = &mut self.role else { return };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         if primary.handover.is_some() || rejects_writes {
             return ctx.reply(caller.0, caller.1, LogResponse::NotLeader { leader: None });
         }
@@ -136,12 +166,27 @@ impl<M: StateMachine> Replica<M> {
         ctx: &mut Context<Self>,
     ) {
         let last = self.log.last_position();
-        assert!(last.epoch <= self.epoch, "epochs never decrease along the log");
-        self.replace_entries_from(last.index + 1, &Entries::One(Entry { epoch: self.epoch, command }), ctx);
-        let Role::Primary(primary) = &mut self.role else { return };
-        primary.uncommitted.push_back((last.index + 1, ctx.now(), caller));
+        assert!(
+            last.epoch <= self.epoch,
+            "epochs never decrease along the log"
+        );
+        self.replace_entries_from(
+            last.index + 1,
+            &Entries::One(Entry {
+                epoch: self.epoch,
+                command,
+            }),
+            ctx,
+        );
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
+        primary
+            .uncommitted
+            .push_back((last.index + 1, ctx.now(), caller));
         if self.config.pushes_entries() {
-            self.other_replicas().for_each(|node| self.send_new_entries(node, ctx));
+            self.other_replicas()
+                .for_each(|node| self.send_new_entries(node, ctx));
         }
     }
 
@@ -150,16 +195,22 @@ impl<M: StateMachine> Replica<M> {
         self.announce_primary_to_silent_replicas(ctx);
         let pushes = self.config.pushes_entries();
         for node in self.other_replicas().filter(|_| pushes) {
-            let Role::Primary(primary) = &mut self.role else { return };
+            let Role::Primary(primary) = &mut self.role else {
+                return;
+            };
             let progress = &mut primary.progress[node.index()];
             let has_responded = std::mem::take(&mut progress.has_responded);
             match progress.sending {
                 LogTransferMode::Snapshot { .. } => self.send_snapshot(node, ctx),
-                LogTransferMode::Stream if !has_responded && progress.count_entries_in_flight() > 0 => {
+                LogTransferMode::Stream
+                    if !has_responded && progress.count_entries_in_flight() > 0 =>
+                {
                     progress.reset_next_index(progress.matched + 1, &self.config);
                     self.send_append_message(node, ctx);
                 }
-                LogTransferMode::Stream | LogTransferMode::Probe => self.send_append_message(node, ctx),
+                LogTransferMode::Stream | LogTransferMode::Probe => {
+                    self.send_append_message(node, ctx)
+                }
             }
         }
         let has_timed_out = self.has_ack_timed_out(AckTimeoutFallback::Asynchronous, ctx.now());
@@ -188,19 +239,40 @@ impl<M: StateMachine> Replica<M> {
         if self.has_abandoned_secondary(node) {
             return;
         }
-        let Role::Primary(primary) = &mut self.role else { return };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         let progress = &mut primary.progress[node.index()];
         let index = progress.next - 1;
-        let Some(epoch) = self.log.epoch_at_index(index) else { return self.send_snapshot(node, ctx) };
+        let Some(epoch) = self.log.epoch_at_index(index) else {
+            return self.send_snapshot(node, ctx);
+        };
         let prev = Position { epoch, index };
-        let entries = Entries::from(self.log.entries_from_index(progress.next, self.config.max_entries));
+        let entries = Entries::from(
+            self.log
+                .entries_from_index(progress.next, self.config.max_entries),
+        );
         if matches!(progress.sending, LogTransferMode::Stream) {
             progress.next += entries.len() as u64;
         }
         // Before the first commit of its epoch, the primary does not know the commit index.
-        let incarnation = if self.commit >= primary.first_index { progress.incarnation } else { 0 };
+        let incarnation = if self.commit >= primary.first_index {
+            progress.incarnation
+        } else {
+            0
+        };
         let (epoch, commit, round) = (self.epoch, self.commit, primary.reads.round);
-        ctx.send(node, Message::Append { epoch, prev, entries, commit, round, incarnation });
+        ctx.send(
+            node,
+            Message::Append {
+                epoch,
+                prev,
+                entries,
+                commit,
+                round,
+                incarnation,
+            },
+        );
     }
 
     fn has_abandoned_secondary(&self, node: NodeId) -> bool {
@@ -209,10 +281,22 @@ impl<M: StateMachine> Replica<M> {
 
     #[cold]
     fn send_snapshot(&mut self, node: NodeId, ctx: &mut Context<Self>) {
-        let (Some(latest), Role::Primary(primary)) = (&self.snapshot, &mut self.role) else { return };
+        let (Some(latest), Role::Primary(primary)) = (&self.snapshot, &mut self.role) else {
+            return;
+        };
         let progress = &mut primary.progress[node.index()];
-        let (snapshot, offset, length) = progress.sending.next_piece(latest, self.config.snapshot_chunk);
-        ctx.send(node, Message::InstallSnapshot { epoch: self.epoch, snapshot, offset, length });
+        let (snapshot, offset, length) = progress
+            .sending
+            .next_piece(latest, self.config.snapshot_chunk);
+        ctx.send(
+            node,
+            Message::InstallSnapshot {
+                epoch: self.epoch,
+                snapshot,
+                offset,
+                length,
+            },
+        );
     }
 
     pub(super) fn on_snapshot_received(
@@ -221,19 +305,35 @@ impl<M: StateMachine> Replica<M> {
         message: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::SnapshotReceived { last, received, .. } = *message else { return };
-        let Role::Primary(primary) = &mut self.role else { return };
+        let Message::SnapshotReceived { last, received, .. } = *message else {
+            return;
+        };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         let progress = &mut primary.progress[from.index()];
         progress.has_responded = true;
-        let LogTransferMode::Snapshot { snapshot, received: known } = &mut progress.sending else { return };
-        // A duplicated response must not make the primary send the next piece of the snapshot twice.
+        let LogTransferMode::Snapshot {
+            snapshot,
+            received: known,
+        } = &mut progress.sending
+        else {
+            return;
+        };
+        // A duplicated response must not make the primary send the next piece of the snapshot
+        // twice.
         if snapshot.covers.last.index == last && received != *known {
             *known = received;
             self.send_snapshot(from, ctx);
         }
     }
 
-    pub(super) fn on_fetch_request(&mut self, from: NodeId, after: Position, ctx: &mut Context<Self>) {
+    pub(super) fn on_fetch_request(
+        &mut self,
+        from: NodeId,
+        after: Position,
+        ctx: &mut Context<Self>,
+    ) {
         let Role::Primary(primary) = &mut self.role else {
             let (epoch, primary) = (self.epoch, self.primary.filter(|primary| *primary != from));
             return ctx.send(from, Message::Deposed { epoch, primary });
@@ -246,10 +346,17 @@ impl<M: StateMachine> Replica<M> {
             return self.send_snapshot(from, ctx);
         }
         let possible_match = self.log.find_last_possible_common_entry(after);
-        let needs_snapshot = possible_match.epoch > after.epoch || possible_match.index > after.index;
-        let next = if needs_snapshot { possible_match.index } else { possible_match.index + 1 };
-        (progress.sending, progress.next) =
-            (LogTransferMode::Probe, next.min(self.log.last_position().index + 1));
+        let needs_snapshot =
+            possible_match.epoch > after.epoch || possible_match.index > after.index;
+        let next = if needs_snapshot {
+            possible_match.index
+        } else {
+            possible_match.index + 1
+        };
+        (progress.sending, progress.next) = (
+            LogTransferMode::Probe,
+            next.min(self.log.last_position().index + 1),
+        );
         self.send_append_message(from, ctx);
     }
 
@@ -259,10 +366,22 @@ impl<M: StateMachine> Replica<M> {
         response: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::Appended { epoch, round, incarnation, has_all_data, result } = *response else { return };
+        let Message::Appended {
+            epoch,
+            round,
+            incarnation,
+            has_all_data,
+            result,
+        } = *response
+        else {
+            return;
+        };
         let last = self.log.last_position().index;
-        let is_outdated = epoch != self.epoch && !self.config.bugs.has_bug(Bug::CountsOldAcknowledgements);
-        let Role::Primary(primary) = &mut self.role else { return };
+        let is_outdated =
+            epoch != self.epoch && !self.config.bugs.has_bug(Bug::CountsOldAcknowledgements);
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         let progress = &mut primary.progress[from.index()];
         if is_outdated || incarnation < progress.incarnation {
             return;
@@ -270,20 +389,34 @@ impl<M: StateMachine> Replica<M> {
         if incarnation > progress.incarnation {
             let retry_rejoin_at = progress.retry_rejoin_at;
             let restarted = SecondaryProgress::new(&self.config, last);
-            *progress = SecondaryProgress { incarnation, retry_rejoin_at, ..restarted };
+            *progress = SecondaryProgress {
+                incarnation,
+                retry_rejoin_at,
+                ..restarted
+            };
         }
         progress.has_responded = true;
         progress.has_all_data |= has_all_data;
         progress.round = progress.round.max(round);
         match result {
-            AppendResult::Matched(index) => progress.advance_matched_index(index.min(last), &self.config),
+            AppendResult::Matched(index) => {
+                progress.advance_matched_index(index.min(last), &self.config)
+            }
             AppendResult::Conflict { prev, at_most } if prev > progress.matched => {
                 let index = at_most.index.min(prev - 1);
-                let possible_match = self.log.find_last_possible_common_entry(Position { index, ..at_most });
-                // If the primary has discarded the first conflicting entry, the secondary needs a snapshot.
-                let needs_snapshot = possible_match.epoch > at_most.epoch || possible_match.index >= prev;
+                let possible_match = self
+                    .log
+                    .find_last_possible_common_entry(Position { index, ..at_most });
+                // If the primary has discarded the first conflicting entry, the secondary needs a
+                // snapshot.
+                let needs_snapshot =
+                    possible_match.epoch > at_most.epoch || possible_match.index >= prev;
                 let after_match = possible_match.index.min(at_most.index) + 1;
-                let next = if needs_snapshot { possible_match.index } else { after_match };
+                let next = if needs_snapshot {
+                    possible_match.index
+                } else {
+                    after_match
+                };
                 progress.reset_next_index(next.max(progress.matched + 1), &self.config);
                 self.send_append_message(from, ctx);
             }
@@ -294,25 +427,37 @@ impl<M: StateMachine> Replica<M> {
         }
         self.readmit_to_in_sync_set(from, ctx);
         let have_caught_up = self.acknowledged_index() >= self.commit;
-        let Role::Primary(primary) = &mut self.role else { return };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         primary.has_fallen_back &= !have_caught_up;
         self.advance_commit_index(ctx);
         self.continue_handover(ctx);
     }
 
     fn acknowledged_index(&self) -> u64 {
-        let Role::Primary(primary) = &self.role else { return 0 };
+        let Role::Primary(primary) = &self.role else {
+            return 0;
+        };
         self.find_progress_of_write_quorum(|node| primary.progress[node.index()].matched)
     }
 
     /// Returns the highest index or round that a write quorum of secondaries has reached.
     pub(super) fn find_progress_of_write_quorum(&self, reached: impl Fn(NodeId) -> u64) -> u64 {
-        let Config { form, replicas, acks, .. } = self.config;
+        let Config {
+            form,
+            replicas,
+            acks,
+            ..
+        } = self.config;
         match form {
             ReplicationMode::Asynchronous => u64::MAX,
-            ReplicationMode::InSync => {
-                self.awaited_secondaries().iter(replicas).map(reached).min().unwrap_or(u64::MAX)
-            }
+            ReplicationMode::InSync => self
+                .awaited_secondaries()
+                .iter(replicas)
+                .map(reached)
+                .min()
+                .unwrap_or(u64::MAX),
             ReplicationMode::SemiSynchronous => {
                 let mut values: Vec<u64> = self.other_replicas().map(reached).collect();
                 values.sort_unstable_by(|one, other| other.cmp(one));
@@ -323,21 +468,35 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn advance_commit_index(&mut self, ctx: &mut Context<Self>) {
-        let Role::Primary(primary) = &self.role else { return };
-        let acknowledged = if primary.has_fallen_back { u64::MAX } else { self.acknowledged_index() };
+        let Role::Primary(primary) = &self.role else {
+            return;
+        };
+        let acknowledged = if primary.has_fallen_back {
+            u64::MAX
+        } else {
+            self.acknowledged_index()
+        };
         let mut index = acknowledged.min(self.durable);
         if self.has_too_few_in_sync_replicas() && !self.config.bugs.has_bug(Bug::IgnoresMinimum) {
             // Replicas that lost their disks can rejoin only after the primary's first commit.
             index = index.min(self.commit.max(primary.first_index));
         }
-        // Entries of earlier epochs are committed only together with an entry of the primary's own epoch.
+        // Entries of earlier epochs are committed only together with an entry of the primary's own
+        // epoch.
         if index < primary.first_index {
             return;
         }
         if index > self.commit {
             let is_first = self.commit < primary.first_index;
-            let moment = if is_first { &moments::FIRST_COMMIT } else { &moments::COMMITTED };
-            ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Committed { index, term: self.epoch.0 }));
+            let moment = if is_first {
+                &moments::FIRST_COMMIT
+            } else {
+                &moments::COMMITTED
+            };
+            ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Committed {
+                index,
+                term: self.epoch.0,
+            }));
             self.commit_entries_up_to(index, ctx);
             ctx.report_moment(moment, None);
         }
@@ -346,12 +505,20 @@ impl<M: StateMachine> Replica<M> {
 
     /// Returns `false` if `fallback` is not the fallback that the scenario sets.
     fn has_ack_timed_out(&self, fallback: AckTimeoutFallback, now: SimTime) -> bool {
-        let Role::Primary(primary) = &self.role else { return false };
+        let Role::Primary(primary) = &self.role else {
+            return false;
+        };
         // The timeout of an entry from an earlier epoch starts when this node becomes the primary.
-        let first = primary.uncommitted.front().filter(|(index, ..)| *index == self.commit + 1);
+        let first = primary
+            .uncommitted
+            .front()
+            .filter(|(index, ..)| *index == self.commit + 1);
         let since = first.map_or(primary.since, |(_, since, _)| *since);
-        let is_set = self.config.form == ReplicationMode::SemiSynchronous && self.config.fallback == fallback;
-        is_set && self.commit < self.log.last_position().index && now.since(since) >= self.config.ack_timeout
+        let is_set = self.config.form == ReplicationMode::SemiSynchronous
+            && self.config.fallback == fallback;
+        is_set
+            && self.commit < self.log.last_position().index
+            && now.since(since) >= self.config.ack_timeout
     }
 
     fn has_too_few_in_sync_replicas(&self) -> bool {
@@ -359,10 +526,14 @@ impl<M: StateMachine> Replica<M> {
         self.config.form == ReplicationMode::InSync && replicas < self.config.min_in_sync as usize
     }
 
-    /// During a change of the in-sync set, a write needs acknowledgements from the old set and the new set.
+    /// During a change of the in-sync set, a write needs acknowledgements from the old set and the
+    /// new set.
     pub(super) fn awaited_secondaries(&self) -> NodeSet {
-        let Role::Primary(primary) = &self.role else { return NodeSet::EMPTY };
-        let is_agreed = primary.assumes_agreement || self.config.bugs.has_bug(Bug::AcknowledgesBeforeDrop);
+        let Role::Primary(primary) = &self.role else {
+            return NodeSet::EMPTY;
+        };
+        let is_agreed =
+            primary.assumes_agreement || self.config.bugs.has_bug(Bug::AcknowledgesBeforeDrop);
         let set = match self.register_client.change {
             Some((to, _)) if is_agreed => to.in_sync,
             Some((to, _)) => self.assignment.in_sync.union(to.in_sync),
@@ -371,8 +542,12 @@ impl<M: StateMachine> Replica<M> {
         let at_start = &self.assignment_at_start;
         let has_restarted = (at_start.epoch, at_start.primary) == (self.epoch, Some(self.id));
         let forgets = self.config.bugs.has_bug(Bug::ForgetsFollowers) && has_restarted;
-        let is_forgotten = |node: &NodeId| forgets && primary.progress[node.index()].incarnation == 0;
-        let secondaries = set.difference(primary.ignored).without_node(self.id).iter(self.config.replicas);
+        let is_forgotten =
+            |node: &NodeId| forgets && primary.progress[node.index()].incarnation == 0;
+        let secondaries = set
+            .difference(primary.ignored)
+            .without_node(self.id)
+            .iter(self.config.replicas);
         secondaries.filter(|node| !is_forgotten(node)).collect()
     }
 
@@ -381,56 +556,100 @@ impl<M: StateMachine> Replica<M> {
             return;
         }
         self.end_rejoin_attempt_after_timeout(ctx);
-        let Role::Primary(primary) = &mut self.role else { return };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         if self.register_client.change.is_some() {
-            let has_expired = ctx.now().since(primary.change_requested_at) >= self.config.follower_timeout;
+            let has_expired =
+                ctx.now().since(primary.change_requested_at) >= self.config.follower_timeout;
             if has_expired && self.config.bugs.has_bug(Bug::DropsLocally) {
                 primary.assumes_agreement = true;
                 self.advance_commit_index(ctx);
             }
             return;
         }
-        let remaining = self.assignment.in_sync.difference(self.find_slow_replicas(ctx.now()));
+        let remaining = self
+            .assignment
+            .in_sync
+            .difference(self.find_slow_replicas(ctx.now()));
         if remaining != self.assignment.in_sync {
             self.propose_new_in_sync_set(remaining, ctx);
         }
     }
 
     fn find_slow_replicas(&self, now: SimTime) -> NodeSet {
-        let Role::Primary(primary) = &self.role else { return NodeSet::EMPTY };
-        let Config { follower_timeout: timeout, heartbeat_interval, .. } = self.config;
+        let Role::Primary(primary) = &self.role else {
+            return NodeSet::EMPTY;
+        };
+        let Config {
+            follower_timeout: timeout,
+            heartbeat_interval,
+            ..
+        } = self.config;
         let is_late = |node: &NodeId| {
             let progress = &primary.progress[node.index()];
-            // The old primary has already missed heartbeats, so the new primary waits for it only briefly.
+            // The old primary has already missed heartbeats, so the new primary waits for it only
+            // briefly.
             let was_replaced = self.previous_primary == Some(*node) && progress.incarnation == 0;
-            let timeout = if was_replaced { timeout.min(heartbeat_interval) } else { timeout };
+            let timeout = if was_replaced {
+                timeout.min(heartbeat_interval)
+            } else {
+                timeout
+            };
             let has_expired = |since: SimTime| now.since(since) >= timeout;
-            let write = primary.uncommitted.iter().find(|(index, ..)| *index > progress.matched);
-            let read = primary.reads.in_round.first().filter(|_| progress.round < primary.reads.round);
+            let write = primary
+                .uncommitted
+                .iter()
+                .find(|(index, ..)| *index > progress.matched);
+            let read = primary
+                .reads
+                .in_round
+                .first()
+                .filter(|_| progress.round < primary.reads.round);
             write.is_some_and(|(_, since, _)| has_expired(*since))
                 || read.is_some_and(|(_, since)| has_expired((*since).max(primary.since)))
         };
-        self.awaited_secondaries().iter(self.config.replicas).filter(is_late).collect()
+        self.awaited_secondaries()
+            .iter(self.config.replicas)
+            .filter(is_late)
+            .collect()
     }
 
     fn propose_new_in_sync_set(&mut self, in_sync: NodeSet, ctx: &mut Context<Self>) {
         let last = self.log.last_position().index;
         if let Role::Primary(primary) = &mut self.role {
-            let mut joining = in_sync.difference(self.assignment.in_sync).iter(self.config.replicas);
-            let have_all_entries = joining.all(|node| primary.progress[node.index()].matched >= last);
-            assert!(have_all_entries, "a secondary joins the in-sync set only if it has every entry");
+            let mut joining = in_sync
+                .difference(self.assignment.in_sync)
+                .iter(self.config.replicas);
+            let have_all_entries =
+                joining.all(|node| primary.progress[node.index()].matched >= last);
+            assert!(
+                have_all_entries,
+                "a secondary joins the in-sync set only if it has every entry"
+            );
             (primary.change_requested_at, primary.assumes_agreement) = (ctx.now(), false);
         }
         let (old, new) = (self.assignment.in_sync, in_sync);
-        let changed = old.difference(new).union(new.difference(old)).iter(self.config.replicas).next();
+        let changed = old
+            .difference(new)
+            .union(new.difference(old))
+            .iter(self.config.replicas)
+            .next();
         let next = self.assignment.with_next_revision(Some(self.id), in_sync);
-        self.register_client.compare_and_swap_assignment(self.assignment, next, ctx);
+        self.register_client
+            .compare_and_swap_assignment(self.assignment, next, ctx);
         ctx.report_moment(&moments::RESYNCING, changed);
     }
 
     /// A secondary starts to rejoin the in-sync set when it lacks at most `soft_lag` entries.
     fn readmit_to_in_sync_set(&mut self, from: NodeId, ctx: &mut Context<Self>) {
-        let Config { form, soft_lag, hard_lag, bugs, .. } = self.config;
+        let Config {
+            form,
+            soft_lag,
+            hard_lag,
+            bugs,
+            ..
+        } = self.config;
         let is_member = self.assignment.in_sync.contains(from);
         if form != ReplicationMode::InSync || is_member || self.register_client.change.is_some() {
             return;
@@ -438,14 +657,30 @@ impl<M: StateMachine> Replica<M> {
         if bugs.has_bug(Bug::ReaddsBehind) {
             return self.propose_new_in_sync_set(self.assignment.in_sync.with_node(from), ctx);
         }
-        let Role::Primary(primary) = &mut self.role else { return };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         let (now, progress) = (ctx.now(), &primary.progress[from.index()]);
-        let lag = self.log.last_position().index.saturating_sub(progress.matched);
+        let lag = self
+            .log
+            .last_position()
+            .index
+            .saturating_sub(progress.matched);
         let can_start = progress.has_all_data && lag <= soft_lag && now >= progress.retry_rejoin_at;
         if primary.rejoining.is_none() && can_start && primary.handover.is_none() {
-            primary.rejoining = Some(Rejoining { node: from, soft_stop_since: now, hard_stop_since: None });
+            primary.rejoining = Some(Rejoining {
+                node: from,
+                soft_stop_since: now,
+                hard_stop_since: None,
+            });
         }
-        let Some(rejoining) = primary.rejoining.as_mut().filter(|known| known.node == from) else { return };
+        let Some(rejoining) = primary
+            .rejoining
+            .as_mut()
+            .filter(|known| known.node == from)
+        else {
+            return;
+        };
         if lag <= hard_lag && rejoining.hard_stop_since.is_none() {
             rejoining.hard_stop_since = Some(now);
             ctx.report_moment(&moments::HARD_STOP, Some(from));
@@ -457,10 +692,16 @@ impl<M: StateMachine> Replica<M> {
 
     fn end_rejoin_attempt_after_timeout(&mut self, ctx: &mut Context<Self>) {
         let (now, config) = (ctx.now(), self.config);
-        let Role::Primary(primary) = &mut self.role else { return };
-        let Some(rejoining) = primary.rejoining else { return };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
+        let Some(rejoining) = primary.rejoining else {
+            return;
+        };
         let has_expired = match rejoining.hard_stop_since {
-            Some(since) => now.since(since) >= config.hard_stop && !config.bugs.has_bug(Bug::StopsForGood),
+            Some(since) => {
+                now.since(since) >= config.hard_stop && !config.bugs.has_bug(Bug::StopsForGood)
+            }
             None => now.since(rejoining.soft_stop_since) >= config.soft_stop,
         };
         if has_expired {
@@ -470,18 +711,27 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn on_in_sync_set_changed(&mut self, ctx: &mut Context<Self>) {
-        let Role::Primary(primary) = &self.role else { return };
-        if primary.rejoining.is_some_and(|rejoining| self.assignment.in_sync.contains(rejoining.node)) {
+        let Role::Primary(primary) = &self.role else {
+            return;
+        };
+        if primary
+            .rejoining
+            .is_some_and(|rejoining| self.assignment.in_sync.contains(rejoining.node))
+        {
             self.end_rejoin_attempt(ctx);
         }
         self.advance_commit_index(ctx);
     }
 
     fn end_rejoin_attempt(&mut self, ctx: &mut Context<Self>) {
-        let Role::Primary(primary) = &mut self.role else { return };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         primary.rejoining = None;
         let delayed = std::mem::take(&mut primary.delayed_writes);
-        delayed.into_iter().for_each(|(caller, request)| self.on_write_request(caller, request, ctx));
+        delayed
+            .into_iter()
+            .for_each(|(caller, request)| self.on_write_request(caller, request, ctx));
     }
 }
 
@@ -493,7 +743,8 @@ pub(super) struct SecondaryProgress<M> {
     pub(super) matched: u64,
     next: u64,
     sending: LogTransferMode<SnapshotMetadata, M>,
-    /// The maximum number of unacknowledged entries, which shrinks after a log conflict and then grows again.
+    /// The maximum number of unacknowledged entries, which shrinks after a log conflict and then
+    /// grows again.
     window: u64,
     pub(super) round: u64,
     has_responded: bool,
@@ -532,7 +783,8 @@ impl<M> SecondaryProgress<M> {
     }
 
     fn reset_next_index(&mut self, next: u64, config: &Config) {
-        (self.next, self.sending, self.window) = (next, LogTransferMode::Probe, initial_send_window(config));
+        (self.next, self.sending, self.window) =
+            (next, LogTransferMode::Probe, initial_send_window(config));
     }
 }
 

@@ -27,13 +27,22 @@ pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol + 'stati
             validate: validate::<G>,
             admin_commands: Admin::COMMANDS,
             idle: Admin::find_command_problem,
-            // If writes can be lost, the checker also checks reads, because only reads reveal lost writes.
+            // If writes can be lost, the checker also checks reads, because only reads reveal lost
+            // writes.
             promises: |settings| {
                 let config = Config::from_settings(settings, 0, &[]);
                 let is_stale = !config.can_lose_writes() && config.reads != ReadMode::Fenced;
-                if is_stale { LINEARIZABLE_WRITES } else { LINEARIZABLE }
+                if is_stale {
+                    LINEARIZABLE_WRITES
+                } else {
+                    LINEARIZABLE
+                }
             },
-            checks: concat_slices![PrimarySecondaryMonitors::CHECKS, &[CONVERGENCE], run::CHECKS],
+            checks: concat_slices![
+                PrimarySecondaryMonitors::CHECKS,
+                &[CONVERGENCE],
+                run::CHECKS
+            ],
             message_kinds: G::MESSAGE_KINDS,
             // A message such as `Heartbeat` can contain outdated information if it arrives late.
             stragglers: &["Appended", "Ask", "Append", "Heartbeat", "Told", "Assigned"],
@@ -42,7 +51,10 @@ pub(in crate::protocols) const fn define_protocol<G: SupervisorProtocol + 'stati
     }
 }
 
-fn validate<G: SupervisorProtocol>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+fn validate<G: SupervisorProtocol>(
+    settings: &Settings,
+    around: &ValidationContext<'_>,
+) -> Vec<KeyProblem> {
     // Without a valid number of nodes, the validation assumes three replicas.
     let supervisors = Config::from_settings(settings, 0, &[]).supervisors;
     let config = Config::from_settings(settings, around.nodes.unwrap_or(supervisors + 3), &[]);
@@ -80,9 +92,21 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         Bug::IgnoresMinimum,
         Bug::StopsForGood,
     ];
-    effects.require(has_in_sync_set, "there is no in-sync set: it needs `form = \"in-sync\"`", in_sync_bugs);
-    effects.require(config.min_in_sync > 1, "it needs a `min_in_sync` above 1", [Bug::IgnoresMinimum]);
-    effects.require(config.reads == ReadMode::Fenced, "it needs `reads = \"fenced\"`", [Bug::ReadsUnfenced]);
+    effects.require(
+        has_in_sync_set,
+        "there is no in-sync set: it needs `form = \"in-sync\"`",
+        in_sync_bugs,
+    );
+    effects.require(
+        config.min_in_sync > 1,
+        "it needs a `min_in_sync` above 1",
+        [Bug::IgnoresMinimum],
+    );
+    effects.require(
+        config.reads == ReadMode::Fenced,
+        "it needs `reads = \"fenced\"`",
+        [Bug::ReadsUnfenced],
+    );
 
     let has_supervisors = config.supervisors > 0;
     let may_force_failover = effects.may_send(&["failover", "force-failover"]);
@@ -104,10 +128,17 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         ],
     );
     let never_stops = "there is no in-sync set, and no fault sends `failover` or `force-failover`";
-    effects.require(has_in_sync_set || may_force_failover, never_stops, ["hard_stop"]);
+    effects.require(
+        has_in_sync_set || may_force_failover,
+        never_stops,
+        ["hard_stop"],
+    );
 
     let any_node_reads = matches!(config.reads, ReadMode::InSync | ReadMode::Any);
-    effects.require_choice_of_node(any_node_reads, "only the primary serves requests: change `reads`");
+    effects.require_choice_of_node(
+        any_node_reads,
+        "only the primary serves requests: change `reads`",
+    );
     effects.require(
         config.replicas > 1,
         "there are no secondaries",
@@ -126,7 +157,11 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require_crash([Bug::ForgetsFollowers]);
     effects.require_spare_disk(config.max_damaged_disks() > 0);
 
-    effects.apply_to_role("supervisors", config.replicas..config.node_count(), SUPERVISOR_KEYS);
+    effects.apply_to_role(
+        "supervisors",
+        config.replicas..config.node_count(),
+        SUPERVISOR_KEYS,
+    );
     effects.apply_to_role("replicas", 0..config.replicas, REPLICA_KEYS);
 }
 
@@ -169,30 +204,53 @@ fn run_cluster<G: SupervisorProtocol + 'static>(
 ) -> Outcome {
     let read_config = |settings: &Settings| {
         let replicas = Config::from_settings(settings, scenario.nodes, &scenario.bugs);
-        ClusterConfig { replicas, group: G::create_supervisor_protocol_config(&replicas) }
+        ClusterConfig {
+            replicas,
+            group: G::create_supervisor_protocol_config(&replicas),
+        }
     };
     let cluster = read_config(&scenario.protocol_settings);
     let config = cluster.replicas;
     assert_eq!(config.problems(), [], "a validated scenario");
-    let service = KvService { any_node_reads: matches!(config.reads, ReadMode::InSync | ReadMode::Any) };
+    let service = KvService {
+        any_node_reads: matches!(config.reads, ReadMode::InSync | ReadMode::Any),
+    };
     let acknowledgement = match config.form {
         _ if config.can_lose_writes() => AcknowledgementMode::Lossy,
-        ReplicationMode::InSync => AcknowledgementMode::InSync { min_in_sync: config.min_in_sync },
-        ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => AcknowledgementMode::Durable,
+        ReplicationMode::InSync => AcknowledgementMode::InSync {
+            min_in_sync: config.min_in_sync,
+        },
+        ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => {
+            AcknowledgementMode::Durable
+        }
     };
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings).replicas;
-        let (latency, vote) =
-            (scenario.network.tail_latency(), scenario.estimate_vote_time(config.election_min));
+        let (latency, vote) = (
+            scenario.network.tail_latency(),
+            scenario.estimate_vote_time(config.election_min),
+        );
         let recovery = config.max_recovery_time(latency, vote);
         let has_faults = !scenario.faults.is_empty() || scenario.liveness.healing.is_some();
         // Without faults, supervisors never replace a primary.
-        if has_faults { recovery } else { recovery - config.max_failover_delay() }
+        if has_faults {
+            recovery
+        } else {
+            recovery - config.max_failover_delay()
+        }
     });
     Simulation::<PrimarySecondary<Replica, G>, _, _>::new(cluster)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
-        .with_monitor(PrimarySecondaryMonitors::new(scenario.nodes, config.replicas, acknowledgement))
+        .with_clients(ServiceClient::all(
+            service,
+            &scenario.clients,
+            scenario.nodes,
+        ))
+        .with_monitor(PrimarySecondaryMonitors::new(
+            scenario.nodes,
+            config.replicas,
+            acknowledgement,
+        ))
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.min_available_nodes())

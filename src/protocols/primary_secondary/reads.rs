@@ -2,10 +2,11 @@
 //!
 //! 1. The primary sends heartbeats with a new round number to all secondaries.
 //! 2. If a write quorum responds, no other replica has become the primary.
-//! 3. The primary answers reads that arrived before the round began. Later reads wait for the next round.
+//! 3. The primary answers reads that arrived before the round began. Later reads wait for the next
+//!    round.
 //!
-//! Before a new primary starts, at least one member of every write quorum rejects the old primary. A new
-//! primary does not know the commit index, so reads wait for the first commit of its epoch.
+//! Before a new primary starts, at least one member of every write quorum rejects the old primary.
+//! A new primary does not know the commit index, so reads wait for the first commit of its epoch.
 
 use super::{Replica, ReplicationMode, Role};
 use crate::base::{NodeId, SimTime};
@@ -22,7 +23,9 @@ pub(super) struct PendingReads {
 
 impl<M: StateMachine> Replica<M> {
     pub(super) fn queue_read(&mut self, read: Read, ctx: &mut Context<Self>) {
-        let Role::Primary(primary) = &mut self.role else { return };
+        let Role::Primary(primary) = &mut self.role else {
+            return;
+        };
         primary.reads.queued.push((read, ctx.now()));
         self.confirm_reads(ctx);
     }
@@ -30,12 +33,17 @@ impl<M: StateMachine> Replica<M> {
     pub(super) fn confirm_reads(&mut self, ctx: &mut Context<Self>) {
         loop {
             let confirmed = self.last_confirmed_round();
-            let Role::Primary(primary) = &mut self.role else { return };
+            let Role::Primary(primary) = &mut self.role else {
+                return;
+            };
             let knows_commit = self.commit >= primary.first_index;
             let reads = &mut primary.reads;
             if reads.round <= confirmed {
                 for (read, _) in reads.in_round.drain(..) {
-                    assert!(knows_commit, "a primary commits an entry of its epoch before it answers reads");
+                    assert!(
+                        knows_commit,
+                        "a primary commits an entry of its epoch before it answers reads"
+                    );
                     read.send_value(&self.machine, ctx);
                 }
             }
@@ -44,13 +52,18 @@ impl<M: StateMachine> Replica<M> {
             }
             reads.round += 1;
             std::mem::swap(&mut reads.queued, &mut reads.in_round);
-            self.other_replicas().for_each(|node| self.send_append_message(node, ctx));
+            self.other_replicas()
+                .for_each(|node| self.send_append_message(node, ctx));
         }
     }
 
     fn last_confirmed_round(&self) -> u64 {
-        let Role::Primary(primary) = &self.role else { return 0 };
-        let is_appointing = primary.handover.is_some_and(|handover| handover.is_requested);
+        let Role::Primary(primary) = &self.role else {
+            return 0;
+        };
+        let is_appointing = primary
+            .handover
+            .is_some_and(|handover| handover.is_requested);
         if self.config.form == ReplicationMode::SemiSynchronous && is_appointing {
             // During a handover, the successor may already accept writes.
             return 0;

@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{
-    AckTimeoutFallback, Admin, AppendResult, Assignment, Bug, Config, Epoch, ForcedFailover, Log, Message,
-    MessageOf, PrimaryState, ReadMode, RecordOf, ReplicaStatus, ReplicationMode, Snapshot, SupervisorClient,
-    Timer,
+    AckTimeoutFallback, Admin, AppendResult, Assignment, Bug, Config, Epoch, ForcedFailover, Log,
+    Message, MessageOf, PrimaryState, ReadMode, RecordOf, ReplicaStatus, ReplicationMode, Snapshot,
+    SupervisorClient, Timer,
 };
 use crate::base::{ClientId, DiskError, JournalId, NodeId, SimDuration, SimTime, Ticket};
 use crate::history::Value;
@@ -14,7 +14,9 @@ use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::{AbstractState, Boot, BootKind, Context, Process, Quorum, RequestId};
 use crate::protocols::kv_log::Read;
 use crate::protocols::moments;
-use crate::replication::{KvMachine, LogRequest, LogResponse, NodeSet, SnapshotTransfer, StateMachine};
+use crate::replication::{
+    KvMachine, LogRequest, LogResponse, NodeSet, SnapshotTransfer, StateMachine,
+};
 
 pub(super) const WITH_DATA: &str = "replicas that hold their data";
 
@@ -43,7 +45,8 @@ pub struct Replica<M: StateMachine = KvMachine> {
     /// All entries up to `commit` are committed and applied.
     pub(super) commit: u64,
     pub(super) machine: M,
-    /// The state before the first entry, to which the replica returns if it discards applied entries.
+    /// The state before the first entry, to which the replica returns if it discards applied
+    /// entries.
     pub(super) initial_machine: M,
     /// `previous_primary` is `None` if the previous primary announced its own successor.
     pub(super) previous_primary: Option<NodeId>,
@@ -85,7 +88,14 @@ impl<M: StateMachine> Process for Replica<M> {
             return;
         }
         match message {
-            Message::Append { epoch, prev, ref entries, commit, round, incarnation } => {
+            Message::Append {
+                epoch,
+                prev,
+                ref entries,
+                commit,
+                round,
+                incarnation,
+            } => {
                 if self.try_to_follow(from, epoch, ctx) {
                     let result = self.append_entries(prev, entries, commit, ctx);
                     if matches!(result, AppendResult::Matched(index) if index >= commit) {
@@ -112,15 +122,28 @@ impl<M: StateMachine> Process for Replica<M> {
                 // A previous primary that still runs has the full `follower_timeout` to respond.
                 self.previous_primary = self.previous_primary.filter(|previous| *previous != from);
             }
-            Message::Told { request_id, response } => {
-                if let Some(assignment) = self.register_client.on_response(request_id, response, ctx) {
+            Message::Told {
+                request_id,
+                response,
+            } => {
+                if let Some(assignment) =
+                    self.register_client.on_response(request_id, response, ctx)
+                {
                     self.on_supervisor_response(assignment, ctx);
                 }
             }
             Message::HowFar { request_id } => {
-                ctx.send(from, Message::SoFar { request_id, status: self.create_status_report() });
+                ctx.send(
+                    from,
+                    Message::SoFar {
+                        request_id,
+                        status: self.create_status_report(),
+                    },
+                );
             }
-            Message::SoFar { request_id, status } => self.on_replica_status(from, request_id, status),
+            Message::SoFar { request_id, status } => {
+                self.on_replica_status(from, request_id, status)
+            }
             Message::Follow { epoch, primary } => self.on_follow_message(epoch, primary, ctx),
             Message::Heartbeat { .. } | Message::Ask { .. } => {}
         }
@@ -150,7 +173,9 @@ impl<M: StateMachine> Process for Replica<M> {
             (_, LogRequest::Read { key }) if self.can_read_locally() => {
                 Read { client, id, key }.send_value(&self.machine, ctx);
             }
-            (Role::Primary(_), LogRequest::Read { key }) => self.queue_read(Read { client, id, key }, ctx),
+            (Role::Primary(_), LogRequest::Read { key }) => {
+                self.queue_read(Read { client, id, key }, ctx)
+            }
             (Role::Primary(_), request) => self.on_write_request((client, id), request, ctx),
             (Role::Secondary, _) => {
                 let leader = self.primary.filter(|primary| *primary != self.id);
@@ -167,13 +192,23 @@ impl<M: StateMachine> Process for Replica<M> {
         }
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         if result.is_err() {
             // After a failed write, the content of the disk is unknown until a restart.
             return self.stop_node(ctx);
         }
         self.compaction = self.compaction.filter(|latest| *latest != write);
-        if let Some((_, last)) = self.unsynced.front().copied().filter(|(ticket, _)| *ticket == write) {
+        if let Some((_, last)) = self
+            .unsynced
+            .front()
+            .copied()
+            .filter(|(ticket, _)| *ticket == write)
+        {
             self.unsynced.pop_front();
             self.durable = last;
         }
@@ -186,12 +221,21 @@ impl<M: StateMachine> Process for Replica<M> {
 
     fn abstract_state(&self, _: SimTime) -> AbstractState {
         let activity = match &self.role {
-            Role::Primary(primary) => {
-                [self.commit >= primary.first_index, primary.delays_new_writes(), primary.handover.is_some()]
-            }
-            _ => [self.primary.is_some(), self.incoming_snapshot.is_some(), self.knows_assignment],
+            Role::Primary(primary) => [
+                self.commit >= primary.first_index,
+                primary.delays_new_writes(),
+                primary.handover.is_some(),
+            ],
+            _ => [
+                self.primary.is_some(),
+                self.incoming_snapshot.is_some(),
+                self.knows_assignment,
+            ],
         };
-        let membership = (self.assignment.in_sync.contains(self.id), self.register_client.change.is_some());
+        let membership = (
+            self.assignment.in_sync.contains(self.id),
+            self.register_client.change.is_some(),
+        );
         let (role, last) = (std::mem::discriminant(&self.role), self.log.last_position());
         AbstractState::new((self.config.form as u8, role))
             .with_flags((self.has_all_data, membership, activity))
@@ -205,18 +249,27 @@ impl<M: StateMachine> Process for Replica<M> {
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
         if !self.knows_assignment {
-            // The unknown in-sync set may contain all replicas, so operations may need all replicas.
-            return self.config.replica_ids().map(|replica| vec![replica]).collect();
+            // The unknown in-sync set may contain all replicas, so operations may need all
+            // replicas.
+            return self
+                .config
+                .replica_ids()
+                .map(|replica| vec![replica])
+                .collect();
         }
         let all = NodeSet::from_node_count(self.config.replicas);
         let mut sets = match self.config.form {
-            ReplicationMode::InSync if self.config.min_in_sync > 1 => vec![self.assignment.in_sync, all],
+            ReplicationMode::InSync if self.config.min_in_sync > 1 => {
+                vec![self.assignment.in_sync, all]
+            }
             ReplicationMode::InSync => vec![self.assignment.in_sync],
             ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => vec![all],
         };
         // A pending change of the in-sync set may already be in effect.
         sets.extend(self.register_client.change.map(|(to, _)| to.in_sync));
-        sets.into_iter().map(|set| set.iter(self.config.replicas).collect()).collect()
+        sets.into_iter()
+            .map(|set| set.iter(self.config.replicas).collect())
+            .collect()
     }
 
     /// If the primary fails, writes wait until the supervisors or an operator replace it.
@@ -225,13 +278,23 @@ impl<M: StateMachine> Process for Replica<M> {
         let config = &latest.config;
         let can_lead = |primary: &NodeId| match available.iter().find(|(id, _)| id == primary) {
             // Without supervisors, only an operator can replace a primary that lost its disk.
-            Some((_, node)) if config.supervisors == 0 => node.has_all_data && node.primary == Some(node.id),
+            Some((_, node)) if config.supervisors == 0 => {
+                node.has_all_data && node.primary == Some(node.id)
+            }
             Some((_, node)) => node.leads().is_some() && !node.waits_for_handover(),
             None => true,
         };
         let primary = match latest.primary.filter(can_lead) {
-            Some(primary) => Quorum { role: "primary", members: vec![primary], needed: 1 },
-            None => Quorum { role: "primaries that can lead", members: Vec::new(), needed: 1 },
+            Some(primary) => Quorum {
+                role: "primary",
+                members: vec![primary],
+                needed: 1,
+            },
+            None => Quorum {
+                role: "primaries that can lead",
+                members: Vec::new(),
+                needed: 1,
+            },
         };
         let can_refuse = config.fallback == AckTimeoutFallback::Refuse;
         let needed = match config.form {
@@ -240,31 +303,60 @@ impl<M: StateMachine> Process for Replica<M> {
             ReplicationMode::SemiSynchronous | ReplicationMode::Asynchronous => 1,
         };
 
-        // A replica that lost its disk follows no primary until the supervisors have sent it the assignment.
+        // A replica that lost its disk follows no primary until the supervisors have sent it the
+        // assignment.
         let is_blank = |node: &Self| !node.has_all_data && !node.knows_assignment;
-        let can_follow = |node: &NodeId| !available.iter().any(|(id, other)| id == node && is_blank(other));
+        let can_follow = |node: &NodeId| {
+            !available
+                .iter()
+                .any(|(id, other)| id == node && is_blank(other))
+        };
         let list_followers = |set: NodeSet| set.iter(config.replicas).filter(can_follow).collect();
 
         let mut quorums = vec![primary];
         if config.form == ReplicationMode::InSync {
-            // Secondaries may know an outdated in-sync set. Only the supervisors can change the set.
+            // Secondaries may know an outdated in-sync set. Only the supervisors can change the
+            // set.
             let leading = available.iter().find(|(id, _)| Some(*id) == latest.primary);
             let node = leading.map_or(latest, |(_, node)| node);
             let in_sync = node.assignment.in_sync;
             let awaited = in_sync.union(node.awaited_secondaries());
 
             let all = awaited.len(config.replicas);
-            quorums.push(Quorum { role: "replicas", members: list_followers(awaited), needed: all });
-            quorums.push(Quorum { role: "in-sync replicas", members: list_followers(in_sync), needed });
+            quorums.push(Quorum {
+                role: "replicas",
+                members: list_followers(awaited),
+                needed: all,
+            });
+            quorums.push(Quorum {
+                role: "in-sync replicas",
+                members: list_followers(in_sync),
+                needed,
+            });
         }
         let members = list_followers(NodeSet::from_node_count(config.replicas));
-        quorums.push(Quorum { role: "replicas", members, needed });
+        quorums.push(Quorum {
+            role: "replicas",
+            members,
+            needed,
+        });
 
         // Only a replica with all its data can become the primary.
-        let is_empty = |node: &NodeId| available.iter().any(|(id, other)| id == node && !other.has_all_data);
+        let is_empty = |node: &NodeId| {
+            available
+                .iter()
+                .any(|(id, other)| id == node && !other.has_all_data)
+        };
         let needed = config.min_replicas_for_failover() as usize;
-        let members = config.replica_ids().filter(|node| !is_empty(node)).collect();
-        quorums.push(Quorum { role: WITH_DATA, members, needed });
+        let members = config
+            .replica_ids()
+            .filter(|node| !is_empty(node))
+            .collect();
+        quorums.push(Quorum {
+            role: WITH_DATA,
+            members,
+            needed,
+        });
         Some(quorums)
     }
 
@@ -283,12 +375,21 @@ impl<M: StateMachine> Process for Replica<M> {
             (Role::Secondary, None) => format!("has no primary in epoch {epoch}"),
             (Role::Primary(primary), _) => {
                 let (commit, last) = (self.commit, self.log.last_position().index);
-                let stop = if primary.delays_new_writes() { ", in a hard stop" } else { "" };
+                let stop = if primary.delays_new_writes() {
+                    ", in a hard stop"
+                } else {
+                    ""
+                };
                 let has_change = self.register_client.change.is_some();
-                let change = if has_change { ", waits for the supervisors to agree on a change" } else { "" };
+                let change = if has_change {
+                    ", waits for the supervisors to agree on a change"
+                } else {
+                    ""
+                };
                 let needed = self.awaited_secondaries();
                 format!(
-                    "is the primary of epoch {epoch}, with {commit} of {last} entries committed; needs {needed:?}{stop}{change}"
+                    "is the primary of epoch {epoch}, with {commit} of {last} entries committed; \
+                     needs {needed:?}{stop}{change}"
                 )
             }
         })
@@ -296,7 +397,8 @@ impl<M: StateMachine> Process for Replica<M> {
 }
 
 impl<M: StateMachine> Replica<M> {
-    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all nodes.
+    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all
+    /// nodes.
     pub fn start_with_machine(
         config: &Config,
         machine: M,
@@ -305,7 +407,10 @@ impl<M: StateMachine> Replica<M> {
     ) -> Self {
         let mut node = Replica::new(config, machine, boot.incarnation, ctx);
         ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Recovered));
-        let (is_first, is_replaced) = (boot.kind == BootKind::First, boot.kind == BootKind::Replacement);
+        let (is_first, is_replaced) = (
+            boot.kind == BootKind::First,
+            boot.kind == BootKind::Replacement,
+        );
         match node.recover(boot.take(JournalId::default())) {
             Some(commit) if !is_replaced => node.resume_with_recovered_log(commit, ctx),
             Some(_) => {
@@ -345,7 +450,8 @@ impl<M: StateMachine> Replica<M> {
         &self.machine
     }
 
-    /// Only the log may change the replicated state. The caller may change other parts of the machine.
+    /// Only the log may change the replicated state. The caller may change other parts of the
+    /// machine.
     pub fn machine_mut(&mut self) -> &mut M {
         &mut self.machine
     }
@@ -363,7 +469,12 @@ impl<M: StateMachine> Replica<M> {
             snapshot: None,
             role: Role::Secondary,
             assignment: Assignment::initial_roles(config.replicas),
-            register_client: SupervisorClient::new(supervisors, request_timeout, restarts, config.replicas),
+            register_client: SupervisorClient::new(
+                supervisors,
+                request_timeout,
+                restarts,
+                config.replicas,
+            ),
             knows_assignment: false,
             assignment_at_start: Assignment::default(),
             durable: 0,
@@ -389,7 +500,11 @@ impl<M: StateMachine> Replica<M> {
     }
 
     pub(super) fn create_status_report(&self) -> ReplicaStatus {
-        ReplicaStatus { epoch: self.epoch, last: self.log.last_position(), has_all_data: self.has_all_data }
+        ReplicaStatus {
+            epoch: self.epoch,
+            last: self.log.last_position(),
+            has_all_data: self.has_all_data,
+        }
     }
 
     pub(super) fn other_replicas(&self) -> impl Iterator<Item = NodeId> + use<M> {
@@ -410,9 +525,11 @@ impl<M: StateMachine> Replica<M> {
         }
     }
 
-    /// A new primary learns the commit index at its first commit. A restarted replica may lack recent writes.
+    /// A new primary learns the commit index at its first commit. A restarted replica may lack
+    /// recent writes.
     fn can_read_locally(&self) -> bool {
-        let knows_commit = matches!(&self.role, Role::Primary(primary) if self.commit >= primary.first_index);
+        let knows_commit =
+            matches!(&self.role, Role::Primary(primary) if self.commit >= primary.first_index);
         let is_in_sync = self.assignment.in_sync.contains(self.id);
         match self.config.reads {
             ReadMode::Fenced => knows_commit && self.config.bugs.has_bug(Bug::ReadsUnfenced),
@@ -429,14 +546,21 @@ impl<M: StateMachine> Replica<M> {
         let was_primary = matches!(self.role, Role::Primary(_));
         self.learn_assignment(assignment, ctx);
         if was_primary && !matches!(self.role, Role::Primary(_)) {
-            self.other_replicas().for_each(|node| ctx.send(node, Message::Assigned(self.assignment)));
+            self.other_replicas()
+                .for_each(|node| ctx.send(node, Message::Assigned(self.assignment)));
         }
         self.on_in_sync_set_changed(ctx);
         self.become_primary_if_appointed(ctx);
         self.invalidate_earlier_assignment_changes(ctx);
     }
 
-    fn on_deposed(&mut self, from: NodeId, epoch: Epoch, primary: Option<NodeId>, ctx: &mut Context<Self>) {
+    fn on_deposed(
+        &mut self,
+        from: NodeId,
+        epoch: Epoch,
+        primary: Option<NodeId>,
+        ctx: &mut Context<Self>,
+    ) {
         let ignores = epoch > self.epoch && self.config.bugs.has_bug(Bug::IgnoresRefusal);
         if ignores && let Role::Primary(own) = &mut self.role {
             own.ignored = own.ignored.with_node(from);
@@ -444,7 +568,9 @@ impl<M: StateMachine> Replica<M> {
         }
         match primary {
             // The sender may name this replica as the primary of a later epoch.
-            Some(primary) if self.config.supervisors == 0 => self.on_follow_message(epoch, primary, ctx),
+            Some(primary) if self.config.supervisors == 0 => {
+                self.on_follow_message(epoch, primary, ctx)
+            }
             _ if epoch > self.epoch => {
                 self.enter_epoch(epoch, primary, ctx);
                 if self.config.supervisors > 0 {
@@ -455,13 +581,21 @@ impl<M: StateMachine> Replica<M> {
         }
     }
 
-    /// A restarted primary increments the revision of the assignment, so that its earlier changes fail.
+    /// A restarted primary increments the revision of the assignment, so that its earlier changes
+    /// fail.
     fn invalidate_earlier_assignment_changes(&mut self, ctx: &mut Context<Self>) {
-        let Assignment { revision, primary, in_sync, .. } = self.assignment;
-        let has_restarted = primary == Some(self.id) && revision == self.assignment_at_start.revision;
+        let Assignment {
+            revision,
+            primary,
+            in_sync,
+            ..
+        } = self.assignment;
+        let has_restarted =
+            primary == Some(self.id) && revision == self.assignment_at_start.revision;
         if self.config.supervisors > 0 && self.has_all_data && has_restarted {
             let next = self.assignment.with_next_revision(primary, in_sync);
-            self.register_client.compare_and_swap_assignment(self.assignment, next, ctx);
+            self.register_client
+                .compare_and_swap_assignment(self.assignment, next, ctx);
         }
     }
 
@@ -472,7 +606,10 @@ impl<M: StateMachine> Replica<M> {
         }
         if assignment.epoch > self.epoch {
             self.enter_epoch(assignment.epoch, assignment.primary, ctx);
-        } else if assignment.epoch == self.epoch && self.primary.is_none() && assignment.primary.is_some() {
+        } else if assignment.epoch == self.epoch
+            && self.primary.is_none()
+            && assignment.primary.is_some()
+        {
             self.primary = assignment.primary;
             self.persist_epoch(ctx);
             self.schedule_primary_poll(ctx);
@@ -481,7 +618,12 @@ impl<M: StateMachine> Replica<M> {
         self.become_primary_if_appointed(ctx);
     }
 
-    pub(super) fn enter_epoch(&mut self, epoch: Epoch, primary: Option<NodeId>, ctx: &mut Context<Self>) {
+    pub(super) fn enter_epoch(
+        &mut self,
+        epoch: Epoch,
+        primary: Option<NodeId>,
+        ctx: &mut Context<Self>,
+    ) {
         self.previous_primary = self.primary;
         (self.epoch, self.primary) = (epoch, primary);
         self.verified_epoch = None;
@@ -497,10 +639,12 @@ impl<M: StateMachine> Replica<M> {
         ctx.report_moment(&moments::EPOCH_ENTERED, primary);
     }
 
-    /// A restarted replica becomes the primary only after it receives an assignment with a new revision.
+    /// A restarted replica becomes the primary only after it receives an assignment with a new
+    /// revision.
     fn become_primary_if_appointed(&mut self, ctx: &mut Context<Self>) {
         let is_secondary = matches!(self.role, Role::Secondary);
-        let is_appointed = self.knows_assignment && self.has_all_data && self.primary == Some(self.id);
+        let is_appointed =
+            self.knows_assignment && self.has_all_data && self.primary == Some(self.id);
         let is_confirmed = self.config.supervisors == 0
             || (self.assignment.epoch, self.assignment.primary) == (self.epoch, Some(self.id))
                 && self.assignment.revision > self.assignment_at_start.revision;
@@ -512,13 +656,22 @@ impl<M: StateMachine> Replica<M> {
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         self.step_down(ctx);
         self.role = Role::Stopped;
-        let set = [Timer::Heartbeat, Timer::Push, Timer::Poll, Timer::RequestTimeout, Timer::ForcedFailover];
+        let set = [
+            Timer::Heartbeat,
+            Timer::Push,
+            Timer::Poll,
+            Timer::RequestTimeout,
+            Timer::ForcedFailover,
+        ];
         set.into_iter().for_each(|timer| ctx.cancel_timer(timer));
         self.emit_role_event(monitor::Role::Stopped, ctx);
     }
 
     pub(super) fn emit_role_event(&self, role: monitor::Role, ctx: &mut Context<Self>) {
-        ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Role { role, term: self.epoch.0 }));
+        ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Role {
+            role,
+            term: self.epoch.0,
+        }));
     }
 
     pub(super) fn schedule_primary_poll(&self, ctx: &mut Context<Self>) {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::log::COVERED_RANGE_BYTES;
 use super::{
-    AppendResult, Bug, Entries, Entry, Epoch, Message, MessageOf, Position, Replica, Role, Snapshot, Timer,
+    AppendResult, Bug, Entries, Entry, Epoch, Message, MessageOf, Position, Replica, Role,
+    Snapshot, Timer,
 };
 use crate::base::NodeId;
 use crate::monitor::{LogEvent, PrimarySecondaryEvent};
@@ -13,12 +14,27 @@ use crate::protocols::moments;
 use crate::replication::{SnapshotTransfer, StateMachine};
 
 impl<M: StateMachine> Replica<M> {
-    pub(super) fn try_to_follow(&mut self, from: NodeId, epoch: Epoch, ctx: &mut Context<Self>) -> bool {
+    pub(super) fn try_to_follow(
+        &mut self,
+        from: NodeId,
+        epoch: Epoch,
+        ctx: &mut Context<Self>,
+    ) -> bool {
         let is_primary = matches!(self.role, Role::Primary(_));
-        assert!(epoch != self.epoch || !is_primary, "an epoch has at most one primary");
-        let is_unfenced = self.config.bugs.has_bug(Bug::NoFencing) && matches!(self.role, Role::Secondary);
+        assert!(
+            epoch != self.epoch || !is_primary,
+            "an epoch has at most one primary"
+        );
+        let is_unfenced =
+            self.config.bugs.has_bug(Bug::NoFencing) && matches!(self.role, Role::Secondary);
         if epoch < self.epoch && !is_unfenced {
-            ctx.send(from, Message::Deposed { epoch: self.epoch, primary: self.primary });
+            ctx.send(
+                from,
+                Message::Deposed {
+                    epoch: self.epoch,
+                    primary: self.primary,
+                },
+            );
             return false;
         }
         // A replica that lost its disk first asks the supervisors for the current epoch.
@@ -32,7 +48,10 @@ impl<M: StateMachine> Replica<M> {
             self.persist_epoch(ctx);
         }
         if self.verified_epoch != Some(epoch) && ctx.has_monitors() {
-            ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Follows { leader: from, term: epoch.0 }));
+            ctx.observe(PrimarySecondaryEvent::Log(LogEvent::Follows {
+                leader: from,
+                term: epoch.0,
+            }));
         }
         matches!(self.role, Role::Secondary)
     }
@@ -45,37 +64,53 @@ impl<M: StateMachine> Replica<M> {
         ctx: &mut Context<Self>,
     ) -> AppendResult {
         if prev.index < self.log.base.index {
-            // An `Append` before `base` was delayed, or its primary lacks entries of this replica's snapshot.
+            // An `Append` before `base` was delayed, or its primary lacks entries of this replica's
+            // snapshot.
             if self.primary_has_all_committed_entries() {
                 return AppendResult::Matched(self.log.base.index);
             }
             return self.discard_conflicting_data(prev, ctx);
         }
-        // Planted bug: the secondary keeps its entry if the primary's entry at this index has a lower epoch.
+        // Planted bug: the secondary keeps its entry if the primary's entry at this index has a
+        // lower epoch.
         let keeps_tail = self.config.bugs.has_bug(Bug::KeepsDivergentTail)
             && self.log.epoch_at_index(prev.index) > Some(prev.epoch);
         if !self.log.contains(prev) && !keeps_tail {
             let at_most = self.log.find_last_possible_common_entry(prev);
-            return AppendResult::Conflict { prev: prev.index, at_most };
+            return AppendResult::Conflict {
+                prev: prev.index,
+                at_most,
+            };
         }
         let covered = self.last_index_in_snapshot();
-        // Only a conflicting entry truncates the log, so a delayed message never removes newer entries.
-        let is_known =
-            |(index, entry): (u64, &Entry<M::Command>)| self.log.epoch_at_index(index) == Some(entry.epoch);
-        let known = (prev.index + 1..).zip(entries.as_slice()).take_while(|pair| is_known(*pair)).count();
+        // Only a conflicting entry truncates the log, so a delayed message never removes newer
+        // entries.
+        let is_known = |(index, entry): (u64, &Entry<M::Command>)| {
+            self.log.epoch_at_index(index) == Some(entry.epoch)
+        };
+        let known = (prev.index + 1..)
+            .zip(entries.as_slice())
+            .take_while(|pair| is_known(*pair))
+            .count();
         if known < entries.len() {
             let first = prev.index + 1 + known as u64;
             if first <= covered {
                 // The primary lacks an entry that the snapshot of this replica covers.
                 return self.discard_conflicting_data(prev, ctx);
             }
-            let moment =
-                if first <= self.log.last_position().index { &moments::TRUNCATED } else { &moments::STORED };
+            let moment = if first <= self.log.last_position().index {
+                &moments::TRUNCATED
+            } else {
+                &moments::STORED
+            };
             self.replace_entries_from(first, &entries.skip(known), ctx);
             ctx.report_moment(moment, self.primary);
         }
         let index = prev.index + entries.len() as u64;
-        assert!(index <= self.log.last_position().index, "a secondary acknowledges only entries of its log");
+        assert!(
+            index <= self.log.last_position().index,
+            "a secondary acknowledges only entries of its log"
+        );
         if index >= covered || !self.config.can_lose_writes() {
             self.verified_epoch = Some(self.epoch);
         }
@@ -86,17 +121,26 @@ impl<M: StateMachine> Replica<M> {
         AppendResult::Matched(index)
     }
 
-    /// A new primary can lack committed entries only if the configuration allows the loss of acknowledged writes.
+    /// A new primary can lack committed entries only if the configuration allows the loss of
+    /// acknowledged writes.
     fn primary_has_all_committed_entries(&self) -> bool {
         self.verified_epoch == Some(self.epoch) || !self.config.can_lose_writes()
     }
 
-    fn discard_conflicting_data(&mut self, prev: Position, ctx: &mut Context<Self>) -> AppendResult {
+    fn discard_conflicting_data(
+        &mut self,
+        prev: Position,
+        ctx: &mut Context<Self>,
+    ) -> AppendResult {
         self.discard_log_and_snapshot(ctx);
-        AppendResult::Conflict { prev: prev.index, at_most: Position::default() }
+        AppendResult::Conflict {
+            prev: prev.index,
+            at_most: Position::default(),
+        }
     }
 
-    /// The recovery ends once the primary ignores acknowledgements from earlier incarnations of the replica.
+    /// The recovery ends once the primary ignores acknowledgements from earlier incarnations of the
+    /// replica.
     pub(super) fn complete_recovery(&mut self, incarnation: u64, ctx: &mut Context<Self>) {
         if !self.has_all_data && incarnation == self.incarnation {
             self.has_all_data = true;
@@ -112,7 +156,13 @@ impl<M: StateMachine> Replica<M> {
         result: AppendResult,
     ) -> MessageOf<M> {
         let (incarnation, has_all_data) = (self.incarnation, self.has_all_data);
-        Message::Appended { epoch, round, incarnation, has_all_data, result }
+        Message::Appended {
+            epoch,
+            round,
+            incarnation,
+            has_all_data,
+            result,
+        }
     }
 
     pub(super) fn on_install_snapshot(
@@ -121,13 +171,22 @@ impl<M: StateMachine> Replica<M> {
         message: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::InstallSnapshot { epoch, ref snapshot, offset, length } = *message else { return };
+        let Message::InstallSnapshot {
+            epoch,
+            ref snapshot,
+            offset,
+            length,
+        } = *message
+        else {
+            return;
+        };
         if !self.try_to_follow(from, epoch, ctx) {
             return;
         }
         let last = snapshot.covers.last;
         let result = AppendResult::Matched(last.index);
-        let is_before_base = last.index <= self.log.base.index && self.primary_has_all_committed_entries();
+        let is_before_base =
+            last.index <= self.log.base.index && self.primary_has_all_committed_entries();
         if self.log.contains(last) || is_before_base {
             self.verified_epoch = Some(self.epoch);
             self.commit_entries_up_to(last.index, ctx);
@@ -137,14 +196,26 @@ impl<M: StateMachine> Replica<M> {
         let received = SnapshotTransfer::receive_piece(&mut self.incoming_snapshot, id, piece);
         if received < snapshot.size {
             ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
-            return ctx.send(from, Message::SnapshotReceived { epoch, last: last.index, received });
+            return ctx.send(
+                from,
+                Message::SnapshotReceived {
+                    epoch,
+                    last: last.index,
+                    received,
+                },
+            );
         }
         self.incoming_snapshot = None;
         (self.log.base, self.log.entries) = (last, Vec::new());
         if self.config.bugs.has_bug(Bug::SkipsMissingRange) {
-            // Planted bug: the replica marks the entries of the snapshot as applied, but keeps its old state.
+            // Planted bug: the replica marks the entries of the snapshot as applied, but keeps its
+            // old state.
             let machine = self.machine.clone();
-            self.restore_snapshot(Arc::new(Snapshot::new(snapshot.covers, COVERED_RANGE_BYTES, machine)));
+            self.restore_snapshot(Arc::new(Snapshot::new(
+                snapshot.covers,
+                COVERED_RANGE_BYTES,
+                machine,
+            )));
         } else {
             self.restore_snapshot(snapshot.clone());
         }
@@ -156,14 +227,24 @@ impl<M: StateMachine> Replica<M> {
         self.continue_polling(1, result, ctx);
     }
 
-    pub(super) fn continue_polling(&mut self, count: usize, result: AppendResult, ctx: &mut Context<Self>) {
+    pub(super) fn continue_polling(
+        &mut self,
+        count: usize,
+        result: AppendResult,
+        ctx: &mut Context<Self>,
+    ) {
         if self.config.pushes_entries() {
             return;
         }
-        // After a log conflict, the primary sends earlier entries at once, so the secondary need not poll.
+        // After a log conflict, the primary sends earlier entries at once, so the secondary need
+        // not poll.
         let has_conflict = matches!(result, AppendResult::Conflict { .. });
         let doubled = (self.poll_wait + self.poll_wait).min(self.config.poll_max);
-        self.poll_wait = if count == 0 && !has_conflict { doubled } else { self.config.poll_min };
+        self.poll_wait = if count == 0 && !has_conflict {
+            doubled
+        } else {
+            self.config.poll_min
+        };
         if count >= self.config.max_entries && !has_conflict {
             return self.poll_primary(ctx);
         }
@@ -173,7 +254,9 @@ impl<M: StateMachine> Replica<M> {
     pub(super) fn poll_primary(&self, ctx: &mut Context<Self>) {
         let Role::Secondary = self.role else { return };
         let (epoch, after) = (self.epoch, self.log.last_position());
-        let polled = self.other_replicas().filter(|node| self.primary.is_none_or(|primary| primary == *node));
+        let polled = self
+            .other_replicas()
+            .filter(|node| self.primary.is_none_or(|primary| primary == *node));
         polled.for_each(|node| ctx.send(node, Message::Fetch { epoch, after }));
         ctx.set_timer(Timer::Poll, self.config.poll_max);
     }

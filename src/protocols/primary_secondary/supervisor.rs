@@ -3,8 +3,8 @@
 //! The supervisors store the current [`Assignment`] in one replicated register. Supervisors and
 //! primaries change the register by compare-and-swap.
 //!
-//! Only the leading supervisor evaluates the heartbeats of the replicas. A new leader waits for a heartbeat
-//! from every replica, but no longer than `first_grace`.
+//! Only the leading supervisor evaluates the heartbeats of the replicas. A new leader waits for a
+//! heartbeat from every replica, but no longer than `first_grace`.
 
 use super::node::DataNode;
 use super::{Bug, Config, Message, Position, ReplicaStatus, ReplicationMode, Timer};
@@ -12,7 +12,9 @@ use crate::base::{ClientId, NodeId, SimDuration, SimTime, debug_as_number};
 use crate::monitor::PrimarySecondaryEvent;
 use crate::process::{AbstractState, Context, Quorum, RequestId};
 use crate::protocols::moments;
-use crate::replication::{KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, LogResponse, NodeSet, SessionId};
+use crate::replication::{
+    KvAnswer, KvCommand, KvOp, KvRequest, KvResponse, LogResponse, NodeSet, SessionId,
+};
 
 #[cfg(test)]
 mod tests;
@@ -45,15 +47,30 @@ impl Assignment {
 
     pub fn initial_roles(replicas: u32) -> Self {
         let in_sync = NodeSet::from_node_count(replicas);
-        Assignment { epoch: Epoch(1), revision: 1, primary: Some(NodeId(0)), in_sync }
+        Assignment {
+            epoch: Epoch(1),
+            revision: 1,
+            primary: Some(NodeId(0)),
+            in_sync,
+        }
     }
 
     pub fn with_next_epoch(&self, primary: Option<NodeId>, in_sync: NodeSet) -> Self {
-        Assignment { epoch: Epoch(self.epoch.0 + 1), revision: self.revision + 1, primary, in_sync }
+        Assignment {
+            epoch: Epoch(self.epoch.0 + 1),
+            revision: self.revision + 1,
+            primary,
+            in_sync,
+        }
     }
 
     pub fn with_next_revision(&self, primary: Option<NodeId>, in_sync: NodeSet) -> Self {
-        Assignment { revision: self.revision + 1, primary, in_sync, ..*self }
+        Assignment {
+            revision: self.revision + 1,
+            primary,
+            in_sync,
+            ..*self
+        }
     }
 
     pub fn is_below_version_limit(&self) -> bool {
@@ -61,14 +78,32 @@ impl Assignment {
     }
 
     pub(super) fn create_assignment_event(&self) -> PrimarySecondaryEvent {
-        let Assignment { epoch: Epoch(epoch), revision, primary, .. } = *self;
-        PrimarySecondaryEvent::Assigned { epoch, revision, primary, in_sync: self.in_sync.0 }
+        let Assignment {
+            epoch: Epoch(epoch),
+            revision,
+            primary,
+            ..
+        } = *self;
+        PrimarySecondaryEvent::Assigned {
+            epoch,
+            revision,
+            primary,
+            in_sync: self.in_sync.0,
+        }
     }
 
     pub fn encode_assignment(&self) -> i64 {
-        assert!(self.epoch.0 < 1 << EPOCH_BITS, "the epoch fits into the register");
-        assert!(self.revision < 1 << REVISION_BITS, "the revision fits into the register");
-        let primary = self.primary.map_or(NO_PRIMARY, |primary| u64::from(primary.0));
+        assert!(
+            self.epoch.0 < 1 << EPOCH_BITS,
+            "the epoch fits into the register"
+        );
+        assert!(
+            self.revision < 1 << REVISION_BITS,
+            "the revision fits into the register"
+        );
+        let primary = self
+            .primary
+            .map_or(NO_PRIMARY, |primary| u64::from(primary.0));
         let high = (self.epoch.0 << REVISION_BITS | self.revision) << PRIMARY_BITS | primary;
         (high << Self::MAX_REPLICAS | self.in_sync.0).cast_signed()
     }
@@ -82,7 +117,12 @@ impl Assignment {
             field
         });
         let primary = (primary != NO_PRIMARY).then_some(NodeId(primary as u32));
-        Assignment { epoch: Epoch(epoch), revision, primary, in_sync: NodeSet(in_sync) }
+        Assignment {
+            epoch: Epoch(epoch),
+            revision,
+            primary,
+            in_sync: NodeSet(in_sync),
+        }
     }
 }
 
@@ -96,7 +136,8 @@ pub struct Supervisor {
     heartbeats: Vec<Option<(SimTime, ReplicaStatus)>>,
     beats: Vec<u64>,
     assignment: Option<Assignment>,
-    /// Only the planted bug [`Bug::FailsOverUnconditionally`] uses the assignment of the previous check.
+    /// Only the planted bug [`Bug::FailsOverUnconditionally`] uses the assignment of the previous
+    /// check.
     previous_assignment: Option<Assignment>,
     /// The supervisor reads the assignment before each check of the replicas.
     is_check_due: bool,
@@ -106,17 +147,35 @@ impl Supervisor {
     /// During a failover, the assignment has no primary, or a change of the assignment is pending.
     pub(super) fn abstract_state(&self) -> AbstractState {
         let known = self.assignment.filter(|_| self.is_leader);
-        let failover = known.map(|known| (known.primary.is_none(), self.register_client.change.is_some()));
-        let Assignment { epoch, revision, .. } = known.unwrap_or_default();
-        AbstractState::new(failover).with_terms([epoch.0]).with_positions([0, revision])
+        let failover = known.map(|known| {
+            (
+                known.primary.is_none(),
+                self.register_client.change.is_some(),
+            )
+        });
+        let Assignment {
+            epoch, revision, ..
+        } = known.unwrap_or_default();
+        AbstractState::new(failover)
+            .with_terms([epoch.0])
+            .with_positions([0, revision])
     }
 
     pub(super) fn start(config: &Config, restarts: u64, ctx: &mut Context<impl DataNode>) -> Self {
-        let Config { replicas, supervision_interval, .. } = *config;
+        let Config {
+            replicas,
+            supervision_interval,
+            ..
+        } = *config;
         ctx.set_timer(Timer::Supervise, supervision_interval);
         Supervisor {
             config: *config,
-            register_client: SupervisorClient::new(vec![ctx.id()], supervision_interval, restarts, replicas),
+            register_client: SupervisorClient::new(
+                vec![ctx.id()],
+                supervision_interval,
+                restarts,
+                replicas,
+            ),
             term: None,
             is_leader: false,
             leader_since: SimTime::ZERO,
@@ -128,7 +187,11 @@ impl Supervisor {
         }
     }
 
-    pub(super) fn update_leadership(&mut self, term: Option<u64>, ctx: &mut Context<impl DataNode>) {
+    pub(super) fn update_leadership(
+        &mut self,
+        term: Option<u64>,
+        ctx: &mut Context<impl DataNode>,
+    ) {
         let was_leader = std::mem::replace(&mut self.is_leader, term.is_some());
         if term.is_some() && self.term < term {
             self.register_client.cancel_requests(ctx);
@@ -148,13 +211,25 @@ impl Supervisor {
         message: &R::Message,
         ctx: &mut Context<R>,
     ) {
-        let Message::Heartbeat { beat, status } = message else { return };
-        let Some(latest) = self.beats.get_mut(from.index()).filter(|latest| **latest < *beat) else { return };
+        let Message::Heartbeat { beat, status } = message else {
+            return;
+        };
+        let Some(latest) = self
+            .beats
+            .get_mut(from.index())
+            .filter(|latest| **latest < *beat)
+        else {
+            return;
+        };
         *latest = *beat;
         if self.is_leader {
             let (clock, has_all_data) = (ctx.now(), status.has_all_data);
             self.heartbeats[from.index()] = Some((clock, *status));
-            ctx.observe(PrimarySecondaryEvent::Heard { node: from, clock, has_all_data });
+            ctx.observe(PrimarySecondaryEvent::Heard {
+                node: from,
+                clock,
+                has_all_data,
+            });
             if let Some(assignment) = self.assignment {
                 ctx.send(from, Message::Assigned(assignment));
             }
@@ -175,41 +250,72 @@ impl Supervisor {
         }
     }
 
-    pub(super) fn on_request(&self, client: ClientId, id: RequestId, ctx: &mut Context<impl DataNode>) {
+    pub(super) fn on_request(
+        &self,
+        client: ClientId,
+        id: RequestId,
+        ctx: &mut Context<impl DataNode>,
+    ) {
         let leader = self.assignment.and_then(|assignment| assignment.primary);
         ctx.reply(client, id, LogResponse::NotLeader { leader });
     }
 
-    pub(super) fn on_response(&mut self, id: u64, response: KvResponse, ctx: &mut Context<impl DataNode>) {
-        let Some(assignment) = self.register_client.on_response(id, response, ctx) else { return };
+    pub(super) fn on_response(
+        &mut self,
+        id: u64,
+        response: KvResponse,
+        ctx: &mut Context<impl DataNode>,
+    ) {
+        let Some(assignment) = self.register_client.on_response(id, response, ctx) else {
+            return;
+        };
         if self.assignment.replace(assignment) != Some(assignment) {
             ctx.observe(assignment.create_assignment_event());
-            self.config.replica_ids().for_each(|replica| ctx.send(replica, Message::Assigned(assignment)));
+            self.config
+                .replica_ids()
+                .for_each(|replica| ctx.send(replica, Message::Assigned(assignment)));
         }
-        if self.is_leader && self.register_client.is_idle() && std::mem::take(&mut self.is_check_due) {
+        if self.is_leader
+            && self.register_client.is_idle()
+            && std::mem::take(&mut self.is_check_due)
+        {
             let previous = self.previous_assignment.replace(assignment);
             let uses_previous = self.config.bugs.has_bug(Bug::FailsOverUnconditionally);
-            self.replace_failed_primary(previous.filter(|_| uses_previous).unwrap_or(assignment), ctx);
+            self.replace_failed_primary(
+                previous.filter(|_| uses_previous).unwrap_or(assignment),
+                ctx,
+            );
         }
     }
 
     fn replace_failed_primary(&mut self, current: Assignment, ctx: &mut Context<impl DataNode>) {
         let clock = ctx.now();
-        let can_act = self.heartbeats.iter().all(Option::is_some) || self.has_first_grace_expired(clock);
-        let has_failed = current.primary.is_none_or(|primary| self.has_primary_failed(primary, clock));
+        let can_act =
+            self.heartbeats.iter().all(Option::is_some) || self.has_first_grace_expired(clock);
+        let has_failed = current
+            .primary
+            .is_none_or(|primary| self.has_primary_failed(primary, clock));
         if !can_act || !has_failed || !current.is_below_version_limit() {
             return;
         }
-        let Some(next) = self.plan_failover(&current, clock) else { return };
+        let Some(next) = self.plan_failover(&current, clock) else {
+            return;
+        };
         ctx.report_moment(&moments::FAILING_OVER, next.primary.or(current.primary));
         if let Some(node) = current.primary {
-            ctx.observe(PrimarySecondaryEvent::Deposes { node, clock, grace: self.config.grace });
+            ctx.observe(PrimarySecondaryEvent::Deposes {
+                node,
+                clock,
+                grace: self.config.grace,
+            });
         }
         if self.config.bugs.has_bug(Bug::FailsOverUnconditionally) {
             self.previous_assignment = None;
-            self.register_client.start_assignment_change((next, ChangePhase::Overwrite), ctx);
+            self.register_client
+                .start_assignment_change((next, ChangePhase::Overwrite), ctx);
         } else {
-            self.register_client.compare_and_swap_assignment(current, next, ctx);
+            self.register_client
+                .compare_and_swap_assignment(current, next, ctx);
         }
     }
 
@@ -228,15 +334,20 @@ impl Supervisor {
 
     fn plan_failover(&self, current: &Assignment, clock: SimTime) -> Option<Assignment> {
         let all = NodeSet::from_node_count(self.config.replicas);
-        let others = current.primary.map_or(all, |primary| all.without_node(primary));
+        let others = current
+            .primary
+            .map_or(all, |primary| all.without_node(primary));
         match self.config.form {
             ReplicationMode::InSync => {
-                let members = self.find_available_replicas(current.in_sync.intersection(others), clock);
-                // The old primary stays in the in-sync set, in case the new primary has lost its data.
+                let members =
+                    self.find_available_replicas(current.in_sync.intersection(others), clock);
+                // The old primary stays in the in-sync set, in case the new primary has lost its
+                // data.
                 let primary = self.select_most_up_to_date_replica(&members)?;
                 Some(current.with_next_epoch(Some(primary), current.in_sync))
             }
-            // The supervisors first end the epoch, so that the old primary can no longer commit entries.
+            // The supervisors first end the epoch, so that the old primary can no longer commit
+            // entries.
             ReplicationMode::SemiSynchronous if current.primary.is_some() => {
                 Some(current.with_next_epoch(None, current.in_sync))
             }
@@ -244,32 +355,52 @@ impl Supervisor {
                 let mut fenced = self.find_available_replicas(others, clock);
                 fenced.retain(|(_, status)| status.epoch == current.epoch);
                 let has_enough = fenced.len() >= self.config.min_replicas_for_failover() as usize;
-                let primary = self.select_most_up_to_date_replica(&fenced).filter(|_| has_enough)?;
+                let primary = self
+                    .select_most_up_to_date_replica(&fenced)
+                    .filter(|_| has_enough)?;
                 Some(current.with_next_revision(Some(primary), current.in_sync))
             }
             ReplicationMode::Asynchronous => {
                 let candidates = self.find_available_replicas(others, clock);
-                Some(current.with_next_epoch(Some(self.select_most_up_to_date_replica(&candidates)?), all))
+                Some(
+                    current.with_next_epoch(
+                        Some(self.select_most_up_to_date_replica(&candidates)?),
+                        all,
+                    ),
+                )
             }
         }
     }
 
-    fn find_available_replicas(&self, set: NodeSet, clock: SimTime) -> Vec<(NodeId, ReplicaStatus)> {
+    fn find_available_replicas(
+        &self,
+        set: NodeSet,
+        clock: SimTime,
+    ) -> Vec<(NodeId, ReplicaStatus)> {
         let find_status = |node: NodeId| {
             let (at, status) = self.heartbeats[node.index()]?;
-            (clock.since(at) <= self.config.ok_threshold && status.has_all_data).then_some((node, status))
+            (clock.since(at) <= self.config.ok_threshold && status.has_all_data)
+                .then_some((node, status))
         };
-        set.iter(self.config.replicas).filter_map(find_status).collect()
+        set.iter(self.config.replicas)
+            .filter_map(find_status)
+            .collect()
     }
 
     /// If several candidates are equally up to date, the first candidate wins.
-    fn select_most_up_to_date_replica(&self, candidates: &[(NodeId, ReplicaStatus)]) -> Option<NodeId> {
+    fn select_most_up_to_date_replica(
+        &self,
+        candidates: &[(NodeId, ReplicaStatus)],
+    ) -> Option<NodeId> {
         let compares_epochs = !self.config.bugs.has_bug(Bug::ComparesLengthOnly);
         let rank = |last: Position| (compares_epochs.then_some(last.epoch), last.index);
         let selected = if self.config.bugs.has_bug(Bug::TakesAnyone) {
             candidates.first()
         } else {
-            candidates.iter().rev().max_by_key(|(_, status)| rank(status.last))
+            candidates
+                .iter()
+                .rev()
+                .max_by_key(|(_, status)| rank(status.last))
         };
         selected.map(|(node, _)| *node)
     }
@@ -281,17 +412,36 @@ impl Supervisor {
         has_data: impl Fn(&NodeId) -> bool,
     ) -> Vec<Quorum> {
         let replicas = self.config.replicas;
-        let all = Quorum { role: "replicas", members: self.config.replica_ids().collect(), needed: 1 };
+        let all = Quorum {
+            role: "replicas",
+            members: self.config.replica_ids().collect(),
+            needed: 1,
+        };
         match self.config.form {
             ReplicationMode::InSync => {
                 // The new primary can drop all other replicas from the in-sync set.
-                let in_sync = assignment.unwrap_or(Assignment::initial_roles(replicas)).in_sync;
+                let in_sync = assignment
+                    .unwrap_or(Assignment::initial_roles(replicas))
+                    .in_sync;
                 let members = in_sync.iter(replicas).filter(has_data).collect();
-                let successor = Quorum { role: "in-sync replicas that hold their data", members, needed: 1 };
-                vec![successor, Quorum { needed: self.config.min_in_sync as usize, ..all }]
+                let successor = Quorum {
+                    role: "in-sync replicas that hold their data",
+                    members,
+                    needed: 1,
+                };
+                vec![
+                    successor,
+                    Quorum {
+                        needed: self.config.min_in_sync as usize,
+                        ..all
+                    },
+                ]
             }
             ReplicationMode::SemiSynchronous => {
-                let needed = self.config.min_replicas_for_failover().max(self.config.acks + 1) as usize;
+                let needed = self
+                    .config
+                    .min_replicas_for_failover()
+                    .max(self.config.acks + 1) as usize;
                 vec![Quorum { needed, ..all }]
             }
             ReplicationMode::Asynchronous => vec![all],
@@ -303,7 +453,8 @@ const REGISTER: u32 = 0;
 
 /// A `SupervisorClient` reads and changes the assignment that the supervisors store.
 ///
-/// - The client has at most one pending request, and sends it to another supervisor after a timeout.
+/// - The client has at most one pending request, and sends it to another supervisor after a
+///   timeout.
 /// - Commands have sequence numbers, so a duplicated command takes effect only once.
 /// - If the result of a change is unknown, the client reads the register, which shows the result.
 #[derive(Clone, Debug, Default)]
@@ -314,7 +465,8 @@ pub(super) struct SupervisorClient {
     target: usize,
     /// `hint` is the leader according to another supervisor.
     hint: Option<usize>,
-    /// `has_followed_hint` prevents a loop between two supervisors that redirect the client to each other.
+    /// `has_followed_hint` prevents a loop between two supervisors that redirect the client to each
+    /// other.
     has_followed_hint: bool,
     /// The upper 32 bits of a request number count restarts, so request numbers never repeat.
     number: u64,
@@ -331,15 +483,27 @@ pub(super) enum ChangePhase {
     /// Before the first change, the client writes the initial assignment to the empty register.
     Create(Assignment),
     Swap(Assignment),
-    /// Only the planted bug [`Bug::FailsOverUnconditionally`] changes the roles without compare-and-swap.
+    /// Only the planted bug [`Bug::FailsOverUnconditionally`] changes the roles without
+    /// compare-and-swap.
     Overwrite,
     /// The client reads the register, because the result of the change is unknown.
     Read,
 }
 
 impl SupervisorClient {
-    pub(super) fn new(supervisors: Vec<NodeId>, timeout: SimDuration, restarts: u64, replicas: u32) -> Self {
-        SupervisorClient { supervisors, timeout, replicas, number: restarts << 32, ..Self::default() }
+    pub(super) fn new(
+        supervisors: Vec<NodeId>,
+        timeout: SimDuration,
+        restarts: u64,
+        replicas: u32,
+    ) -> Self {
+        SupervisorClient {
+            supervisors,
+            timeout,
+            replicas,
+            number: restarts << 32,
+            ..Self::default()
+        }
     }
 
     /// A read that is already pending can return outdated roles, so the client sends another read.
@@ -354,16 +518,31 @@ impl SupervisorClient {
         to: Assignment,
         ctx: &mut Context<impl DataNode>,
     ) {
-        assert_eq!(to.revision, from.revision + 1, "each change of the assignment has the next revision");
-        assert!(to.epoch >= from.epoch, "the epoch of the assignment never decreases");
+        assert_eq!(
+            to.revision,
+            from.revision + 1,
+            "each change of the assignment has the next revision"
+        );
+        assert!(
+            to.epoch >= from.epoch,
+            "the epoch of the assignment never decreases"
+        );
         let is_initial = from == Assignment::initial_roles(self.replicas);
-        let phase = if is_initial { ChangePhase::Create(from) } else { ChangePhase::Swap(from) };
+        let phase = if is_initial {
+            ChangePhase::Create(from)
+        } else {
+            ChangePhase::Swap(from)
+        };
         if from.is_below_version_limit() {
             self.start_assignment_change((to, phase), ctx);
         }
     }
 
-    fn start_assignment_change(&mut self, new: (Assignment, ChangePhase), ctx: &mut Context<impl DataNode>) {
+    fn start_assignment_change(
+        &mut self,
+        new: (Assignment, ChangePhase),
+        ctx: &mut Context<impl DataNode>,
+    ) {
         if self.change.is_none() {
             self.change = Some(new);
             self.send_next_request(ctx);
@@ -377,7 +556,12 @@ impl SupervisorClient {
 
     /// A change that the client has already sent may still take effect.
     fn cancel_requests(&mut self, ctx: &mut Context<impl DataNode>) {
-        (self.pending, self.local_request, self.wants_read, self.change) = (None, None, false, None);
+        (
+            self.pending,
+            self.local_request,
+            self.wants_read,
+            self.change,
+        ) = (None, None, false, None);
         ctx.cancel_timer(Timer::RequestTimeout);
     }
 
@@ -398,7 +582,8 @@ impl SupervisorClient {
             (KvRequest::OpenSession, KvResponse::Opened(session), _) => {
                 (self.session, self.sequence) = (Some(session), 0);
             }
-            (KvRequest::Read { .. }, KvResponse::Done(KvAnswer::Value(_)), _) if self.wants_read => {}
+            (KvRequest::Read { .. }, KvResponse::Done(KvAnswer::Value(_)), _)
+                if self.wants_read => {}
             (KvRequest::Read { .. }, KvResponse::Done(KvAnswer::Value(value)), change) => {
                 self.change = change.filter(|(_, phase)| *phase != ChangePhase::Read);
                 let initial = Assignment::initial_roles(self.replicas);
@@ -411,9 +596,16 @@ impl SupervisorClient {
             (KvRequest::Propose(_), KvResponse::Done(KvAnswer::Written), Some((to, _))) => {
                 (self.change, assignment) = (None, Some(to));
             }
-            (KvRequest::Propose(_), KvResponse::Done(_) | KvResponse::SessionEnded, Some((to, _))) => {
-                // After a failed command, a read of the register shows whether the change took effect.
-                self.session = self.session.filter(|_| response != KvResponse::SessionEnded);
+            (
+                KvRequest::Propose(_),
+                KvResponse::Done(_) | KvResponse::SessionEnded,
+                Some((to, _)),
+            ) => {
+                // After a failed command, a read of the register shows whether the change took
+                // effect.
+                self.session = self
+                    .session
+                    .filter(|_| response != KvResponse::SessionEnded);
                 (self.change, self.wants_read) = (Some((to, ChangePhase::Read)), true);
             }
             _ => return None,
@@ -425,7 +617,10 @@ impl SupervisorClient {
     }
 
     pub(super) fn on_timer(&mut self, ctx: &mut Context<impl DataNode>) {
-        self.target = self.hint.take().unwrap_or((self.target + 1) % self.supervisors.len().max(1));
+        self.target = self
+            .hint
+            .take()
+            .unwrap_or((self.target + 1) % self.supervisors.len().max(1));
         self.has_followed_hint = false;
         self.send_pending_request(ctx);
     }
@@ -436,18 +631,34 @@ impl SupervisorClient {
         }
         let (key, encode) = (REGISTER, Assignment::encode_assignment);
         let op = self.change.and_then(|(to, phase)| match phase {
-            ChangePhase::Create(from) => Some(KvOp::Create { key, value: encode(&from) }),
-            ChangePhase::Swap(from) => Some(KvOp::Cas { key, old: encode(&from), new: encode(&to) }),
-            ChangePhase::Overwrite => Some(KvOp::Write { key, value: encode(&to) }),
+            ChangePhase::Create(from) => Some(KvOp::Create {
+                key,
+                value: encode(&from),
+            }),
+            ChangePhase::Swap(from) => Some(KvOp::Cas {
+                key,
+                old: encode(&from),
+                new: encode(&to),
+            }),
+            ChangePhase::Overwrite => Some(KvOp::Write {
+                key,
+                value: encode(&to),
+            }),
             ChangePhase::Read => None,
         });
         self.pending = match (op, self.session) {
             (Some(op), Some(session)) => {
                 self.sequence += 1;
-                Some(KvRequest::Propose(KvCommand { session, sequence: self.sequence, op }))
+                Some(KvRequest::Propose(KvCommand {
+                    session,
+                    sequence: self.sequence,
+                    op,
+                }))
             }
             (Some(_), None) => Some(KvRequest::OpenSession),
-            (None, _) => std::mem::take(&mut self.wants_read).then_some(KvRequest::Read { key: REGISTER }),
+            (None, _) => {
+                std::mem::take(&mut self.wants_read).then_some(KvRequest::Read { key: REGISTER })
+            }
         };
         if self.pending.is_some() {
             self.number += 1;
@@ -456,18 +667,28 @@ impl SupervisorClient {
     }
 
     fn send_pending_request(&mut self, ctx: &mut Context<impl DataNode>) {
-        let (Some(request), Some(&to)) = (self.pending, self.supervisors.get(self.target)) else { return };
+        let (Some(request), Some(&to)) = (self.pending, self.supervisors.get(self.target)) else {
+            return;
+        };
         ctx.set_timer(Timer::RequestTimeout, self.timeout);
         if to == ctx.id() {
             self.local_request = Some((self.number, request));
         } else {
-            ctx.send(to, Message::Ask { request_id: self.number, request });
+            ctx.send(
+                to,
+                Message::Ask {
+                    request_id: self.number,
+                    request,
+                },
+            );
         }
     }
 
     /// The client follows the first leader hint immediately, and later hints only after a timeout.
     fn follow_leader_hint(&mut self, leader: Option<NodeId>, ctx: &mut Context<impl DataNode>) {
-        let hint = leader.map(NodeId::index).filter(|index| *index < self.supervisors.len());
+        let hint = leader
+            .map(NodeId::index)
+            .filter(|index| *index < self.supervisors.len());
         match hint.filter(|index| *index != self.target) {
             Some(index) if !self.has_followed_hint => {
                 (self.target, self.has_followed_hint) = (index, true);

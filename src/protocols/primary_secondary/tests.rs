@@ -44,29 +44,59 @@ impl ProcessHost<Replica> for RecordingHost {
 }
 
 /// Three asynchronous replicas without supervisors.
-fn start_replica(kind: BootKind, journal: Vec<DiskRecord>, bugs: &[String]) -> (Replica, RecordingHost) {
+fn start_replica(
+    kind: BootKind,
+    journal: Vec<DiskRecord>,
+    bugs: &[String],
+) -> (Replica, RecordingHost) {
     let mut settings = Settings::default();
     settings.insert_setting("supervisors", SettingValue::Count(0));
     settings.insert_setting("form", SettingValue::Text("asynchronous".to_owned()));
-    let mut host = RecordingHost { journal: journal.clone(), ..RecordingHost::default() };
-    let boot = Boot::new(kind, 0, vec![(JournalId(0), journal.into_iter().map(Ok).collect())]);
-    (Replica::start(&Config::from_settings(&settings, 3, bugs), boot, &mut host), host)
+    let mut host = RecordingHost {
+        journal: journal.clone(),
+        ..RecordingHost::default()
+    };
+    let boot = Boot::new(
+        kind,
+        0,
+        vec![(JournalId(0), journal.into_iter().map(Ok).collect())],
+    );
+    (
+        Replica::start(&Config::from_settings(&settings, 3, bugs), boot, &mut host),
+        host,
+    )
 }
 
-/// Node 0 appoints node 1, forgets the new epoch in a restart, and appoints itself in the same epoch.
+/// Node 0 appoints node 1, forgets the new epoch in a restart, and appoints itself in the same
+/// epoch.
 fn appoint_two_primaries(bugs: &[String]) -> Option<u64> {
     let (mut replica, mut host) = start_replica(BootKind::First, Vec::new(), bugs);
     replica.on_admin(Admin::ForceFailover, &mut host);
-    let Some(Message::HowFar { request_id }) = host.sent.last().cloned() else { panic!("{:?}", host.sent) };
+    let Some(Message::HowFar { request_id }) = host.sent.last().cloned() else {
+        panic!("{:?}", host.sent)
+    };
     let status = replica.create_status_report();
     replica.on_message(NodeId(1), Message::SoFar { request_id, status }, &mut host);
     replica.on_timer(Timer::ForcedFailover, &mut host);
-    let Some(Message::Follow { epoch, primary: NodeId(1) }) = host.sent.last().cloned() else { panic!() };
+    let Some(Message::Follow {
+        epoch,
+        primary: NodeId(1),
+    }) = host.sent.last().cloned()
+    else {
+        panic!()
+    };
     let (mut replica, mut host) = start_replica(BootKind::Restart, host.journal, bugs);
     replica.on_admin(Admin::ForceFailover, &mut host);
     replica.on_timer(Timer::ForcedFailover, &mut host);
     let (prev, entries) = (Position::default(), Entries::None);
-    let append = Message::Append { epoch, prev, entries, commit: 0, round: 0, incarnation: 0 };
+    let append = Message::Append {
+        epoch,
+        prev,
+        entries,
+        commit: 0,
+        round: 0,
+        incarnation: 0,
+    };
     replica.on_message(NodeId(1), append, &mut host);
     replica.leads()
 }

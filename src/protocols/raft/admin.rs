@@ -4,12 +4,13 @@ use super::RaftConfig;
 use crate::base::NodeId;
 use crate::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
 use crate::protocols::member_commands::{
-    COMMAND, MEMBERSHIP_CHANGE, admin_commands, check_member_command, format_node_range, parse_admin_command,
+    COMMAND, MEMBERSHIP_CHANGE, admin_commands, check_member_command, format_node_range,
+    parse_admin_command,
 };
 use crate::replication::{NodeSet, payload_sizes};
 
-/// Any node can execute `Campaign`. Only the leader executes the remaining admin commands. If a command omits
-/// a node, the leader chooses the node.
+/// Any node can execute `Campaign`. Only the leader executes the remaining admin commands. If a
+/// command omits a node, the leader chooses the node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum RaftAdmin {
     Campaign,
@@ -17,7 +18,10 @@ pub enum RaftAdmin {
     Add(Option<NodeId>),
     AddLearner(Option<NodeId>),
     Remove(Option<NodeId>),
-    Replace { out: Option<NodeId>, by: Option<NodeId> },
+    Replace {
+        out: Option<NodeId>,
+        by: Option<NodeId>,
+    },
     Members(Option<NodeSet>),
 }
 
@@ -29,17 +33,19 @@ impl RaftAdmin {
         COMMAND "campaign";
         /// Transfer leadership to the given node, or to the most up-to-date follower.
         COMMAND "transfer" { nodes: AdminArguments::UpTo(&["NODE"]) };
-        /// Make the given node a voter once it has caught up. If no node is given, the leader chooses one.
+        /// Make the given node a voter once it has caught up. If no node is given, the leader
+        /// chooses one.
         MEMBERSHIP_CHANGE "add" { needs: SPARE_NODES };
-        /// Make the given node a learner, which receives the log but does not vote. If no node is given, the
-        /// leader chooses one.
+        /// Make the given node a learner, which receives the log but does not vote. If no node is
+        /// given, the leader chooses one.
         MEMBERSHIP_CHANGE "add-learner" { needs: SPARE_NODES };
         /// Remove the given node from the cluster. If no node is given, the leader chooses a voter,
         /// preferably an unresponsive one, and keeps at least three voters.
         MEMBERSHIP_CHANGE "remove";
         /// Replace a voter with another node. If a node is not given, the leader chooses one.
         MEMBERSHIP_CHANGE "replace" { nodes: AdminArguments::UpTo(&["OUT", "BY"]), needs: SPARE_NODES };
-        /// Make the given nodes the only voters. If no nodes are given, the leader chooses three or more.
+        /// Make the given nodes the only voters. If no nodes are given, the leader chooses three or
+        /// more.
         MEMBERSHIP_CHANGE "members" { nodes: AdminArguments::Any };
     };
 
@@ -52,7 +58,10 @@ impl RaftAdmin {
             "add" => RaftAdmin::Add(node),
             "add-learner" => RaftAdmin::AddLearner(node),
             "remove" => RaftAdmin::Remove(node),
-            "replace" => RaftAdmin::Replace { out: node, by: nodes.get(1).copied() },
+            "replace" => RaftAdmin::Replace {
+                out: node,
+                by: nodes.get(1).copied(),
+            },
             "members" if nodes.iter().all(|node| node.0 < NodeSet::CAPACITY) => {
                 RaftAdmin::Members(node.map(|_| nodes.into_iter().collect()))
             }
@@ -65,26 +74,34 @@ impl RaftAdmin {
         let RaftConfig { nodes, voters, .. } = config;
         let is_voter = |node: &NodeId| node.0 < voters;
         let range = format_node_range(voters);
-        let problem = |message: String, key| Some(KeyProblem::new("command", message).conflicting_with(key));
+        let problem =
+            |message: String, key| Some(KeyProblem::new("command", message).conflicting_with(key));
         let (name, named) = parse_admin_command(RaftAdmin::COMMANDS, command.command)?;
         match (name, named.as_slice()) {
             ("campaign", _) => {
-                let has_no_voter = command.has_fixed_members && !command.target_nodes()?.iter().any(is_voter);
-                let message = format!("nodes without a vote cannot become leader; only {range} vote");
+                let has_no_voter =
+                    command.has_fixed_members && !command.target_nodes()?.iter().any(is_voter);
+                let message =
+                    format!("nodes without a vote cannot become leader; only {range} vote");
                 has_no_voter.then(|| KeyProblem::new("target", message).conflicting_with("voters"))
             }
             ("transfer", _) if nodes > 1 && !command.has_fixed_members => None,
             ("transfer", [NodeId(node)]) if nodes > 1 && *node >= voters => {
-                let message = format!("node {node} has no vote and cannot become leader; only {range} vote");
+                let message =
+                    format!("node {node} has no vote and cannot become leader; only {range} vote");
                 problem(message, "voters")
             }
-            ("transfer", []) if nodes > 1 && voters == 1 => {
-                problem("there is only one voter, so no other node can lead".to_owned(), "voters")
-            }
+            ("transfer", []) if nodes > 1 && voters == 1 => problem(
+                "there is only one voter, so no other node can lead".to_owned(),
+                "voters",
+            ),
             ("transfer", _) if nodes > 1 => None,
             _ if !config.supports_member_changes() => {
                 let max = NodeSet::CAPACITY;
-                problem(format!("member changes need fewer than {max} nodes, and there are {nodes}"), "nodes")
+                problem(
+                    format!("member changes need fewer than {max} nodes, and there are {nodes}"),
+                    "nodes",
+                )
             }
             change => check_member_command(change, ("voter", "voters", voters), command),
         }
@@ -105,8 +122,19 @@ mod tests {
             ("campaign", Some(RaftAdmin::Campaign)),
             ("transfer", Some(RaftAdmin::Transfer(None))),
             ("transfer 2", Some(RaftAdmin::Transfer(some(2)))),
-            ("replace 0 5", Some(RaftAdmin::Replace { out: some(0), by: some(5) })),
-            ("members 0 1 5", Some(RaftAdmin::Members(Some([0, 1, 5].map(NodeId).into_iter().collect())))),
+            (
+                "replace 0 5",
+                Some(RaftAdmin::Replace {
+                    out: some(0),
+                    by: some(5),
+                }),
+            ),
+            (
+                "members 0 1 5",
+                Some(RaftAdmin::Members(Some(
+                    [0, 1, 5].map(NodeId).into_iter().collect(),
+                ))),
+            ),
             ("members", Some(RaftAdmin::Members(None))),
             ("campaign 1", None),
             ("add 1 2", None),
@@ -117,7 +145,11 @@ mod tests {
         ] {
             assert_eq!(RaftAdmin::parse(text), command, "{text}");
         }
-        assert!(RaftAdmin::COMMANDS.iter().all(|command| RaftAdmin::parse(command.name).is_some()));
+        assert!(
+            RaftAdmin::COMMANDS
+                .iter()
+                .all(|command| RaftAdmin::parse(command.name).is_some())
+        );
     }
 
     fn find_invalid_key(
@@ -159,7 +191,11 @@ mod tests {
                 Some("command"),
                 "{command}"
             );
-            assert_eq!(find_invalid_key(command, cluster, false, &Target::Leader), None, "{command}");
+            assert_eq!(
+                find_invalid_key(command, cluster, false, &Target::Leader),
+                None,
+                "{command}"
+            );
         }
     }
 
@@ -194,16 +230,29 @@ mod tests {
             ((70, 70), "transfer 66"),
             ((1, 1), "campaign"),
         ] {
-            assert_eq!(find_invalid_key(command, cluster, true, &Target::Leader), None, "{command}");
+            assert_eq!(
+                find_invalid_key(command, cluster, true, &Target::Leader),
+                None,
+                "{command}"
+            );
         }
     }
 
     #[test]
     fn campaign_of_non_voters_is_rejected() {
         let to = |nodes: &[u32]| Target::Nodes(nodes.iter().copied().map(NodeId).collect());
-        assert_eq!(find_invalid_key("campaign", (5, 3), true, &to(&[3, 4])), Some("target"));
-        assert_eq!(find_invalid_key("campaign", (5, 3), true, &to(&[2, 3])), None);
+        assert_eq!(
+            find_invalid_key("campaign", (5, 3), true, &to(&[3, 4])),
+            Some("target")
+        );
+        assert_eq!(
+            find_invalid_key("campaign", (5, 3), true, &to(&[2, 3])),
+            None
+        );
         assert_eq!(find_invalid_key("campaign", (5, 3), false, &to(&[3])), None);
-        assert_eq!(find_invalid_key("campaign", (5, 3), true, &Target::Random), None);
+        assert_eq!(
+            find_invalid_key("campaign", (5, 3), true, &Target::Random),
+            None
+        );
     }
 }

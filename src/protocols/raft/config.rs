@@ -25,8 +25,8 @@ settings! {
         pub nodes: u32 => nodes;
         /// Minimum time without a leader before a node starts an election.
         pub election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
-        /// Maximum time without a leader before a node starts an election. Each election timeout is a random
-        /// time between `election_timeout_min` and `election_timeout_max`.
+        /// Maximum time without a leader before a node starts an election. Each election timeout is
+        /// a random time between `election_timeout_min` and `election_timeout_max`.
         pub election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
         /// Interval at which a leader sends heartbeats.
         pub heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
@@ -34,46 +34,48 @@ settings! {
         pub max_entries: usize = 64, KeyKind::count(1..=1_000_000, "entries");
         /// Maximum number of unacknowledged entries that a leader sends to a follower.
         pub max_in_flight: u64 = 1024, KeyKind::count(1..=1_000_000, "entries");
-        /// Number of initial voters, which are the first nodes of the cluster. The other nodes are spares
-        /// until an admin command adds them. By default, all nodes are voters.
+        /// Number of initial voters, which are the first nodes of the cluster. The other nodes are
+        /// spares until an admin command adds them. By default, all nodes are voters.
         pub voters: u32 = nodes, KeyKind::count(1..=100_000, "nodes");
-        /// How the cluster changes its voters. With `joint`, a change passes through a joint configuration of
-        /// the old and the new voters. With `single`, each change adds or removes one voter.
+        /// How the cluster changes its voters. With `joint`, a change passes through a joint
+        /// configuration of the old and the new voters. With `single`, each change adds or removes
+        /// one voter.
         pub change as membership: MembershipChangeMethod = "joint";
-        /// When a membership change takes effect on a node. With `append`, a node uses the new members as
-        /// soon as the change is in its log. With `apply`, a node uses the new members after it has applied
-        /// the change, as in etcd.
+        /// When a membership change takes effect on a node. With `append`, a node uses the new
+        /// members as soon as the change is in its log. With `apply`, a node uses the new members
+        /// after it has applied the change, as in etcd.
         pub activation: MembershipActivation = "append";
-        /// If true, a node asks the other nodes for pre-votes before it starts a new term. Without a majority
-        /// of pre-votes, the node does not start an election.
+        /// If true, a node asks the other nodes for pre-votes before it starts a new term. Without
+        /// a majority of pre-votes, the node does not start an election.
         pub pre_vote: bool = false;
-        /// If true, a leader steps down after `election_timeout_min` without responses from a majority. After
-        /// a message from a leader, a node also ignores vote requests until `election_timeout_min` has
-        /// passed.
+        /// If true, a leader steps down after `election_timeout_min` without responses from a
+        /// majority. After a message from a leader, a node also ignores vote requests until
+        /// `election_timeout_min` has passed.
         pub check_quorum: bool = false;
         // `parallel_vote` follows the dissertation, §9.3.
-        /// If true, a candidate requests votes while it writes its own vote to disk. An election then waits
-        /// for one disk write instead of two, and split votes are less frequent. If false, a candidate
-        /// requests votes only after its own vote is durable.
+        /// If true, a candidate requests votes while it writes its own vote to disk. An election
+        /// then waits for one disk write instead of two, and split votes are less frequent. If
+        /// false, a candidate requests votes only after its own vote is durable.
         pub parallel_vote: bool = false;
-        /// How nodes answer reads. With `read-index`, the leader first confirms with a majority that it still
-        /// leads. With `log`, each read becomes an entry of the log. With `lease`, the leader answers reads
-        /// locally while its lease is valid. The value `lease` also turns on `check_quorum`. With `follower`,
-        /// a node asks the leader for the commit index before the node answers a read. With `stale`, any node
-        /// answers from its own state, which may be outdated. With `stale`, the default of `[check] levels`
-        /// is `linearizable-writes`.
+        /// How nodes answer reads. With `read-index`, the leader first confirms with a majority
+        /// that it still leads. With `log`, each read becomes an entry of the log. With `lease`,
+        /// the leader answers reads locally while its lease is valid. The value `lease` also turns
+        /// on `check_quorum`. With `follower`, a node asks the leader for the commit index before
+        /// the node answers a read. With `stale`, any node answers from its own state, which may be
+        /// outdated. With `stale`, the default of `[check] levels` is `linearizable-writes`.
         pub reads: ReadMode = "read-index";
         /// Maximum clock drift that leases tolerate.
         pub drift_bound_ppm as drift_bound: u32 = 10000, KeyKind::count(0..=500_000, "parts per million");
-        /// Number of entries between two snapshots of a node. After each snapshot, the node discards old log
-        /// entries.
+        /// Number of entries between two snapshots of a node. After each snapshot, the node
+        /// discards old log entries.
         pub snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
-        /// Number of old entries that a node keeps in its log after each snapshot, for lagging followers.
+        /// Number of old entries that a node keeps in its log after each snapshot, for lagging
+        /// followers.
         pub snapshot_keep: u64 = 1000, KeyKind::count(0..=1_000_000_000, "entries");
         /// Maximum number of snapshot bytes in one message.
         pub snapshot_chunk: u32 = 65536, KeyKind::count(1..=1_000_000_000, "bytes");
-        /// Maximum number of open client sessions. A new session beyond this limit ends the least recently
-        /// used session.
+        /// Maximum number of open client sessions. A new session beyond this limit ends the least
+        /// recently used session.
         pub max_sessions: u32 = 4096, KeyKind::count(1..=1_000_000, "sessions");
         /// The enabled planted bugs.
         pub bugs: RaftBugs => RaftBugs::from_names(bugs);
@@ -152,7 +154,10 @@ impl RaftConfig {
             setting_problems::check_node_count(nodes, RaftConfig::MAX_NODES),
             setting_problems::check_node_count_of_role("voters", voters, nodes),
             fixed_members,
-            KeyProblem::check_min_duration(("election_timeout_max", self.election_timeout_max), min),
+            KeyProblem::check_min_duration(
+                ("election_timeout_max", self.election_timeout_max),
+                min,
+            ),
             setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "followers"),
         ];
         problems.into_iter().flatten().collect()
@@ -164,20 +169,47 @@ pub const VARIATIONS: &[Variation] = &[
     // Swarm testing chooses a value more often if the list repeats the value.
     Variation::new(
         "election_timeout_min",
-        &[ms(250), WIDE_TIMEOUTS, SPLIT_VOTES, SPLIT_VOTES, LONG_TERMS, LONG_TERMS, LONG_TERMS],
+        &[
+            ms(250),
+            WIDE_TIMEOUTS,
+            SPLIT_VOTES,
+            SPLIT_VOTES,
+            LONG_TERMS,
+            LONG_TERMS,
+            LONG_TERMS,
+        ],
     ),
     // With `check_quorum`, nodes ignore the vote requests of removed nodes.
     Variation {
         requiring_faults: &["admin"],
-        ..Variation::new("check_quorum", &[Flag(true), With(&Flag(true), &[("pre_vote", Flag(true))])])
+        ..Variation::new(
+            "check_quorum",
+            &[Flag(true), With(&Flag(true), &[("pre_vote", Flag(true))])],
+        )
     },
-    // Without `check_quorum`, a leader that lost its majority still sends heartbeats, which block pre-votes.
-    Variation { excluded_faults: &["admin"], ..Variation::new("pre_vote", &[Flag(true)]) },
+    // Without `check_quorum`, a leader that lost its majority still sends heartbeats, which block
+    // pre-votes.
+    Variation {
+        excluded_faults: &["admin"],
+        ..Variation::new("pre_vote", &[Flag(true)])
+    },
     Variation::new("membership", &[WithFaults(&Word("single"), &["admin"])]),
     Variation::new("activation", &[WithFaults(&Word("apply"), &["admin"])]),
-    Variation::new("reads", &[Word("log"), WithFaults(&Word("follower"), &["delay", "duplicate"])]),
-    Variation { unless: &["step_clock", "stop_clock"], ..Variation::new("reads", &[LEASE_READS]) },
-    Variation { requiring_faults: &["drift_clock"], ..Variation::new("drift_bound", &[Count(500_000)]) },
+    Variation::new(
+        "reads",
+        &[
+            Word("log"),
+            WithFaults(&Word("follower"), &["delay", "duplicate"]),
+        ],
+    ),
+    Variation {
+        unless: &["step_clock", "stop_clock"],
+        ..Variation::new("reads", &[LEASE_READS])
+    },
+    Variation {
+        requiring_faults: &["drift_clock"],
+        ..Variation::new("drift_bound", &[Count(500_000)])
+    },
     Variation::new("snapshot_after", &[Count(20), Count(100), Count(500)]),
     Variation::new("snapshot_keep", &[Count(0), Count(10)]),
     Variation::new("snapshot_chunk", &[Count(100), Count(2_000)]),
@@ -185,91 +217,113 @@ pub const VARIATIONS: &[Variation] = &[
     Variation::new("parallel_vote", &[Flag(true)]),
     Variation::new("max_in_flight", &[Count(16), Count(64)]),
     // Reordered messages cause log conflicts, after which the leader sends one message at a time.
-    Variation { unless: &["reorder", REORDERED_MESSAGES], ..Variation::new("max_entries", FEW_ENTRIES) },
+    Variation {
+        unless: &["reorder", REORDERED_MESSAGES],
+        ..Variation::new("max_entries", FEW_ENTRIES)
+    },
 ];
 
-/// A lease matters only if the leader loses its followers without noticing, or transfers its leadership.
-const LEASE_READS: VariedValue =
-    WithFaults(&Word("lease"), &["drift_clock", "slow_link", "partition", "admin"]);
+/// A lease matters only if the leader loses its followers without noticing, or transfers its
+/// leadership.
+const LEASE_READS: VariedValue = WithFaults(
+    &Word("lease"),
+    &["drift_clock", "slow_link", "partition", "admin"],
+);
 
 const WIDE_TIMEOUTS: VariedValue = With(&ms(200), &[("election_timeout_max", ms(600))]);
 const SPLIT_VOTES: VariedValue = With(&ms(150), &[("election_timeout_max", ms(190))]);
 
 /// With long timeouts, the cluster needs more time to replace an isolated leader.
-const LONG_TERMS: VariedValue =
-    With(&ms(500), &[("election_timeout_max", ms(650)), ("heartbeat_interval", ms(200))]);
+const LONG_TERMS: VariedValue = With(
+    &ms(500),
+    &[
+        ("election_timeout_max", ms(650)),
+        ("heartbeat_interval", ms(200)),
+    ],
+);
 
-const FEW_ENTRIES: &[VariedValue] =
-    &[Count(16), With(&Count(2), FREQUENT_SNAPSHOTS), With(&Count(1), FREQUENT_SNAPSHOTS)];
+const FEW_ENTRIES: &[VariedValue] = &[
+    Count(16),
+    With(&Count(2), FREQUENT_SNAPSHOTS),
+    With(&Count(1), FREQUENT_SNAPSHOTS),
+];
 
 /// With few entries per message, a lagging follower catches up faster through a snapshot.
-const FREQUENT_SNAPSHOTS: &[(&str, VariedValue)] =
-    &[("snapshot_after", Count(20)), ("snapshot_keep", Count(0)), ("snapshot_chunk", Count(2_000))];
+const FREQUENT_SNAPSHOTS: &[(&str, VariedValue)] = &[
+    ("snapshot_after", Count(20)),
+    ("snapshot_keep", Count(0)),
+    ("snapshot_chunk", Count(2_000)),
+];
 
 planted_bugs! {
     RaftBugs {
-        /// A leader commits an entry of an earlier term as soon as a majority holds the entry. A later leader
-        /// can still replace such an entry.
+        /// A leader commits an entry of an earlier term as soon as a majority holds the entry. A
+        /// later leader can still replace such an entry.
         CommitsOldTerms = "raft/commits-old-terms",
-        /// A node does not persist its vote. After a restart, the node can vote again in the same term.
+        /// A node does not persist its vote. After a restart, the node can vote again in the same
+        /// term.
         VoteNotPersisted = "raft/vote-not-persisted",
         /// A node does not persist a new term. After a restart, the node can vote in earlier terms.
         TermNotPersisted = "raft/term-not-persisted",
-        /// A leader changes the members before it has committed an entry of its own term. Two single-voter
-        /// changes can then have disjoint majorities (Ongaro on raft-dev, 2015).
+        /// A leader changes the members before it has committed an entry of its own term. Two
+        /// single-voter changes can then have disjoint majorities (Ongaro on raft-dev, 2015).
         ChangesBeforeNoop = "raft/changes-before-noop",
         /// A leader starts a membership change while the previous change is still uncommitted.
         ChangesWhileChanging = "raft/changes-while-changing",
-        /// A node removes a conflicting membership change from its log, but still uses the new members.
+        /// A node removes a conflicting membership change from its log, but still uses the new
+        /// members.
         KeepsTruncatedMembers = "raft/keeps-truncated-members",
-        /// In a joint configuration, a leader counts the old and the new voters together, instead of
-        /// requiring two majorities.
+        /// In a joint configuration, a leader counts the old and the new voters together, instead
+        /// of requiring two majorities.
         JointCountsUnion = "raft/joint-counts-union",
         /// A node that restores a snapshot forgets the old voters of a joint configuration.
         SnapshotForgetsJoint = "raft/snapshot-forgets-joint",
-        /// A leader proposes to leave a joint configuration after every commit, instead of only once.
+        /// A leader proposes to leave a joint configuration after every commit, instead of only
+        /// once.
         LeavesJointRepeatedly = "raft/leaves-joint-repeatedly",
-        /// A node refuses to vote if it is a learner according to its own log. The node may not have received
-        /// the change that makes it a voter.
+        /// A node refuses to vote if it is a learner according to its own log. The node may not
+        /// have received the change that makes it a voter.
         LearnerRefusesVote = "raft/learner-refuses-vote",
         /// A learner starts elections and counts its own vote, although learners must not vote.
         LearnerCampaigns = "raft/learner-campaigns",
         /// A leader answers reads without confirming that it still leads.
         ReadsUnconfirmed = "raft/reads-unconfirmed",
-        /// A leader answers reads before it has committed an entry of its own term. Before this first commit,
-        /// the leader's commit index may be outdated.
+        /// A leader answers reads before it has committed an entry of its own term. Before this
+        /// first commit, the leader's commit index may be outdated.
         ReadsBeforeNoop = "raft/reads-before-noop",
-        /// ReadIndex requests from a follower contain the client's id, but no request number. The follower
-        /// can mistake the response to an old request for the response to a new read.
+        /// ReadIndex requests from a follower contain the client's id, but no request number. The
+        /// follower can mistake the response to an old request for the response to a new read.
         ReusesQuestions = "raft/reuses-questions",
-        /// A leader does not shorten its lease by `drift_bound`. If clocks drift, another leader can be
-        /// elected before the lease expires.
+        /// A leader does not shorten its lease by `drift_bound`. If clocks drift, another leader
+        /// can be elected before the lease expires.
         LeaseIgnoresDrift = "raft/lease-ignores-drift",
-        /// Nodes vote for a candidate while they still receive messages from the leader, as if `check_quorum`
-        /// were off. Another leader can then be elected before the lease expires.
+        /// Nodes vote for a candidate while they still receive messages from the leader, as if
+        /// `check_quorum` were off. Another leader can then be elected before the lease expires.
         LeaseWithoutQuorum = "raft/lease-without-quorum",
-        /// A leader keeps its lease while it transfers leadership. The new leader may already be elected when
-        /// the old leader answers a read.
+        /// A leader keeps its lease while it transfers leadership. The new leader may already be
+        /// elected when the old leader answers a read.
         LeaseThroughTransfer = "raft/lease-through-transfer",
-        /// A follower removes all log entries after those in an AppendEntries message, even without a
-        /// conflict. A delayed message can then remove newer entries.
+        /// A follower removes all log entries after those in an AppendEntries message, even without
+        /// a conflict. A delayed message can then remove newer entries.
         TruncatesAlways = "raft/truncates-always",
         /// A follower also commits entries that it has not yet compared with the leader's log.
         CommitsUnverified = "raft/commits-unverified",
-        /// A node compares only the length of the logs before it votes, and ignores the term of the last
-        /// entry.
+        /// A node compares only the length of the logs before it votes, and ignores the term of the
+        /// last entry.
         VotesByLength = "raft/votes-by-length",
         /// A candidate wrongly counts votes from earlier terms.
         CountsOldVotes = "raft/counts-old-votes",
-        /// A follower that installs a snapshot discards later entries that it has already acknowledged.
+        /// A follower that installs a snapshot discards later entries that it has already
+        /// acknowledged.
         SnapshotDiscardsSuffix = "raft/snapshot-discards-suffix",
-        /// After a restart, log indices are too high if the snapshot already covers some of the entries.
+        /// After a restart, log indices are too high if the snapshot already covers some of the
+        /// entries.
         JoinsTailToSnapshot = "raft/joins-tail-to-snapshot",
-        /// A node deletes its log before it writes the new snapshot. A crash between the two steps loses
-        /// committed entries.
+        /// A node deletes its log before it writes the new snapshot. A crash between the two steps
+        /// loses committed entries.
         SnapshotInTwoSteps = "raft/snapshot-in-two-steps",
-        /// If a follower needs discarded entries, the leader sends its remaining entries instead of a
-        /// snapshot. The follower then gives these entries wrong indices, starting at 1.
+        /// If a follower needs discarded entries, the leader sends its remaining entries instead of
+        /// a snapshot. The follower then gives these entries wrong indices, starting at 1.
         SendsFromZero = "raft/sends-from-zero",
         /// A leader counts its own copy of an entry before the copy is durable.
         CountsWritesEarly = "raft/counts-writes-early",
@@ -281,22 +335,23 @@ planted_bugs! {
         SessionsByClock = "raft/sessions-by-clock",
         /// Snapshots do not contain the client sessions.
         SnapshotWithoutSessions = "raft/snapshot-without-sessions",
-        /// A node that requests pre-votes refuses the pre-vote requests of other nodes, as if the leader were
-        /// alive.
+        /// A node that requests pre-votes refuses the pre-vote requests of other nodes, as if the
+        /// leader were alive.
         KeepsLeaderAsPreCandidate = "raft/keeps-leader-as-pre-candidate",
         /// A node ignores messages of lower terms, so the sender never learns the current term.
         DropsLowerTerms = "raft/drops-lower-terms",
         /// All nodes use the same election timeout instead of random timeouts.
         FixedTimeout = "raft/fixed-timeout",
-        /// A restarting node skips unreadable records on its disk, and can forget votes and entries.
+        /// A restarting node skips unreadable records on its disk, and can forget votes and
+        /// entries.
         IgnoresDamage = "raft/ignores-damage",
         /// A node treats writes as durable even after their sync failed.
         IgnoresFailedSync = "raft/ignores-failed-sync",
-        /// A node that lost its disk still votes and acknowledges entries, although its vote and log are
-        /// lost.
+        /// A node that lost its disk still votes and acknowledges entries, although its vote and
+        /// log are lost.
         Amnesia = "raft/amnesia",
-        /// A candidate that is not elected never starts another election. After all nodes have lost an
-        /// election, the cluster stays without a leader.
+        /// A candidate that is not elected never starts another election. After all nodes have lost
+        /// an election, the cluster stays without a leader.
         StandsOnce = "raft/stands-once",
     }
 }

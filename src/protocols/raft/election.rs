@@ -3,7 +3,8 @@
 use std::cmp::Reverse;
 
 use super::{
-    Bug, Candidate, Command, DiskRecord, LeaderState, Message, MessageOf, Raft, Role, Term, Timer, VoteKind,
+    Bug, Candidate, Command, DiskRecord, LeaderState, Message, MessageOf, Raft, Role, Term, Timer,
+    VoteKind,
 };
 use crate::base::{Draw, NodeId, SimDuration, Ticket};
 use crate::monitor::{self, LogEvent};
@@ -13,9 +14,16 @@ use crate::replication::StateMachine;
 
 impl<M: StateMachine> Raft<M> {
     pub(super) fn arm_election_timer(&mut self, ctx: &mut Context<Self>) {
-        let (min, max) = (self.config.election_timeout_min, self.config.election_timeout_max);
+        let (min, max) = (
+            self.config.election_timeout_min,
+            self.config.election_timeout_max,
+        );
         let random = ctx.random().between(min.as_ns(), max.as_ns());
-        let timeout = if self.has_bug(Bug::FixedTimeout) { min.as_ns() } else { random };
+        let timeout = if self.has_bug(Bug::FixedTimeout) {
+            min.as_ns()
+        } else {
+            random
+        };
         ctx.set_timer(Timer::Election, SimDuration::from_ns(timeout));
     }
 
@@ -58,14 +66,21 @@ impl<M: StateMachine> Raft<M> {
         }
         self.leader = None;
         (self.term, self.voted_for) = (Term(self.term.0 + 1), Some(self.id));
-        self.role = Role::Candidate { votes: Vec::new(), own_vote: self.persist_vote(ctx) };
-        ctx.observe(LogEvent::Role { role: monitor::Role::Candidate, term: self.term.0 });
+        self.role = Role::Candidate {
+            votes: Vec::new(),
+            own_vote: self.persist_vote(ctx),
+        };
+        ctx.observe(LogEvent::Role {
+            role: monitor::Role::Candidate,
+            term: self.term.0,
+        });
         if !self.has_bug(Bug::StandsOnce) {
             self.arm_election_timer(ctx);
         }
         self.request_votes(self.term, ballot, ctx);
         ctx.report_moment(&moments::CAMPAIGNING, self.last_leader);
-        // A candidate can count its unsynced vote, because the messages of a leader wait for the disk.
+        // A candidate can count its unsynced vote, because the messages of a leader wait for the
+        // disk.
         if !self.config.parallel_vote {
             self.on_vote(self.id, self.term, false, ctx);
         }
@@ -75,33 +90,61 @@ impl<M: StateMachine> Raft<M> {
         let (last_index, last_term) = (self.log.last_index(), self.log.last_term());
         let members = self.membership.active_members;
         // If the candidate's last entries are not durable yet, its vote requests wait for the disk.
-        let early = self.config.parallel_vote && ballot != VoteKind::PreVote && self.unsynced_write.is_none();
+        let early = self.config.parallel_vote
+            && ballot != VoteKind::PreVote
+            && self.unsynced_write.is_none();
         let voters = members.voters.union(members.outgoing);
-        for peer in voters.iter(self.config.nodes).filter(|peer| *peer != self.id) {
-            let request = Message::RequestVote { term, ballot, last_index, last_term };
-            if early { ctx.send_now(peer, request) } else { ctx.send(peer, request) }
+        for peer in voters
+            .iter(self.config.nodes)
+            .filter(|peer| *peer != self.id)
+        {
+            let request = Message::RequestVote {
+                term,
+                ballot,
+                last_index,
+                last_term,
+            };
+            if early {
+                ctx.send_now(peer, request)
+            } else {
+                ctx.send(peer, request)
+            }
         }
     }
 
     /// A removed or partitioned node must not depose a working leader (dissertation §4.2.3).
     pub(super) fn ignores_vote_request(&self, message: &MessageOf<M>, ctx: &Context<Self>) -> bool {
-        let is_vote_request = matches!(message, Message::RequestVote { ballot: VoteKind::Vote, .. });
+        let is_vote_request = matches!(
+            message,
+            Message::RequestVote {
+                ballot: VoteKind::Vote,
+                ..
+            }
+        );
         let protects_leader = self.config.check_quorum && !self.has_bug(Bug::LeaseWithoutQuorum);
         is_vote_request && protects_leader && self.has_recent_leader(ctx)
     }
 
     pub(super) fn has_recent_leader(&self, ctx: &Context<Self>) -> bool {
         // If the clock was set back, the age of the leader's latest message is unknown.
-        let is_recent = |at| at <= ctx.now() && ctx.now().since(at) < self.config.election_timeout_min;
+        let is_recent =
+            |at| at <= ctx.now() && ctx.now().since(at) < self.config.election_timeout_min;
         matches!(self.role, Role::Leader(_)) || self.leader_contact.is_some_and(is_recent)
     }
 
-    /// A node votes even if it is not a member, because its configuration may be old (dissertation §4.1).
-    pub(super) fn on_vote_request(&mut self, candidate: Candidate, term: Term, ctx: &mut Context<Self>) {
+    /// A node votes even if it is not a member, because its configuration may be old (dissertation
+    /// §4.1).
+    pub(super) fn on_vote_request(
+        &mut self,
+        candidate: Candidate,
+        term: Term,
+        ctx: &mut Context<Self>,
+    ) {
         let has_free_vote = self.voted_for.is_none_or(|node| node == candidate.id);
         let is_voter = self.membership.active_members.is_voter(self.id);
         let refuses = self.has_bug(Bug::LearnerRefusesVote) && !is_voter;
-        let granted = term == self.term && has_free_vote && self.is_up_to_date(candidate) && !refuses;
+        let granted =
+            term == self.term && has_free_vote && self.is_up_to_date(candidate) && !refuses;
         if granted {
             let is_new = self.voted_for.replace(candidate.id).is_none();
             if is_new && !self.has_bug(Bug::VoteNotPersisted) {
@@ -110,18 +153,39 @@ impl<M: StateMachine> Raft<M> {
             self.arm_election_timer(ctx);
             ctx.report_moment(&moments::VOTED, Some(candidate.id));
         }
-        ctx.send(candidate.id, Message::Vote { term: self.term, granted, pre: false });
+        ctx.send(
+            candidate.id,
+            Message::Vote {
+                term: self.term,
+                granted,
+                pre: false,
+            },
+        );
         self.report_commit_index(candidate, ctx);
     }
 
     /// A pre-vote is not binding, so the node persists nothing.
-    pub(super) fn on_pre_vote_request(&mut self, candidate: Candidate, term: Term, ctx: &mut Context<Self>) {
+    pub(super) fn on_pre_vote_request(
+        &mut self,
+        candidate: Candidate,
+        term: Term,
+        ctx: &mut Context<Self>,
+    ) {
         // As in etcd, a voter can grant a pre-vote even if the requested term equals its own term.
-        let has_free_vote = self.voted_for.map_or(self.leader.is_none(), |node| node == candidate.id);
+        let has_free_vote = self
+            .voted_for
+            .map_or(self.leader.is_none(), |node| node == candidate.id);
         let could_vote = term > self.term || (term == self.term && has_free_vote);
         let granted = could_vote && self.is_up_to_date(candidate) && !self.has_recent_leader(ctx);
         let term = if granted { term } else { self.term };
-        ctx.send(candidate.id, Message::Vote { term, granted, pre: true });
+        ctx.send(
+            candidate.id,
+            Message::Vote {
+                term,
+                granted,
+                pre: true,
+            },
+        );
         if !self.has_recent_leader(ctx) {
             self.report_commit_index(candidate, ctx);
         }
@@ -131,11 +195,15 @@ impl<M: StateMachine> Raft<M> {
         if self.has_bug(Bug::VotesByLength) {
             return candidate.last_index >= self.log.last_index();
         }
-        self.log.is_up_to_date(candidate.last_index, candidate.last_term)
+        self.log
+            .is_up_to_date(candidate.last_index, candidate.last_term)
     }
 
     fn persist_vote(&mut self, ctx: &mut Context<Self>) -> Ticket {
-        ctx.persist(DiskRecord::Vote { term: self.term, voted_for: self.voted_for })
+        ctx.persist(DiskRecord::Vote {
+            term: self.term,
+            voted_for: self.voted_for,
+        })
     }
 
     /// A pre-vote is for the next term, which has not started yet.
@@ -154,23 +222,39 @@ impl<M: StateMachine> Raft<M> {
         votes.push(from);
         let has_any_majority = counts_learners && votes.len() > members.voters.len(nodes) / 2;
         if has_any_majority || members.has_quorum(nodes, |node| votes.contains(&node)) {
-            if pre { self.start_election(VoteKind::Vote, ctx) } else { self.become_leader(ctx) }
+            if pre {
+                self.start_election(VoteKind::Vote, ctx)
+            } else {
+                self.become_leader(ctx)
+            }
         }
     }
 
     /// A leader starts its term with a no-op (Raft §8).
     fn become_leader(&mut self, ctx: &mut Context<Self>) {
-        assert_eq!(self.voted_for, Some(self.id), "a candidate votes for itself");
-        self.role = Role::Leader(Box::new(LeaderState::new(&self.config, self.id, self.log.last_index())));
+        assert_eq!(
+            self.voted_for,
+            Some(self.id),
+            "a candidate votes for itself"
+        );
+        self.role = Role::Leader(Box::new(LeaderState::new(
+            &self.config,
+            self.id,
+            self.log.last_index(),
+        )));
         self.leader = Some(self.id);
         ctx.cancel_timer(Timer::Election);
-        ctx.observe(LogEvent::Role { role: monitor::Role::Leader, term: self.term.0 });
+        ctx.observe(LogEvent::Role {
+            role: monitor::Role::Leader,
+            term: self.term.0,
+        });
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
         if self.config.check_quorum {
             ctx.set_timer(Timer::Quorum, self.config.election_timeout_min);
         }
         self.propose(Command::Noop, None, ctx);
-        self.peers().for_each(|peer| self.send_append_entries(peer, ctx));
+        self.peers()
+            .for_each(|peer| self.send_append_entries(peer, ctx));
         ctx.report_moment(&moments::ELECTED, self.last_leader.replace(self.id));
     }
 
@@ -184,7 +268,8 @@ impl<M: StateMachine> Raft<M> {
 
     pub(super) fn become_follower(&mut self, leader: Option<NodeId>, ctx: &mut Context<Self>) {
         (self.leader, self.last_leader) = (leader, leader.or(self.last_leader));
-        // If every term restarted the election timer, an outdated candidate could delay elections (§3.6.1).
+        // If every term restarted the election timer, an outdated candidate could delay elections
+        // (§3.6.1).
         if let Role::Leader(state) = std::mem::replace(&mut self.role, Role::Follower) {
             let timers = [Timer::Heartbeat, Timer::Quorum, Timer::Transfer];
             timers.into_iter().for_each(|timer| ctx.cancel_timer(timer));
@@ -193,15 +278,21 @@ impl<M: StateMachine> Raft<M> {
             ctx.report_moment(&moments::DEPOSED, leader);
         }
         self.redirect_forwarded_reads(ctx);
-        ctx.observe(LogEvent::Role { role: monitor::Role::Follower, term: self.term.0 });
+        ctx.observe(LogEvent::Role {
+            role: monitor::Role::Follower,
+            term: self.term.0,
+        });
     }
 
-    /// A leader without a responsive quorum steps down, so that clients try other nodes (dissertation §6.2).
+    /// A leader without a responsive quorum steps down, so that clients try other nodes
+    /// (dissertation §6.2).
     pub(super) fn step_down_without_quorum(&mut self, ctx: &mut Context<Self>) {
         let Role::Leader(_) = self.role else { return };
         let timeout = self.config.election_timeout_min;
         let members = self.membership.active_members;
-        if members.has_quorum(self.config.nodes, |node| self.is_peer_responsive(node, timeout)) {
+        if members.has_quorum(self.config.nodes, |node| {
+            self.is_peer_responsive(node, timeout)
+        }) {
             ctx.set_timer(Timer::Quorum, timeout);
         } else {
             self.become_follower(None, ctx);
@@ -210,7 +301,9 @@ impl<M: StateMachine> Raft<M> {
 
     /// The leader itself counts as responsive, and so do spare nodes, which receive no heartbeats.
     pub(super) fn is_peer_responsive(&self, node: NodeId, timeout: SimDuration) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
+        let Role::Leader(leader) = &self.role else {
+            return false;
+        };
         if node == self.id || !self.replication_targets().contains(node) {
             return true;
         }
@@ -218,13 +311,25 @@ impl<M: StateMachine> Raft<M> {
         self.config.heartbeat_interval * missed < timeout
     }
 
-    pub(super) fn start_leadership_transfer(&mut self, to: Option<NodeId>, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        let voters = self.membership.active_members.voters.iter(self.config.nodes);
+    pub(super) fn start_leadership_transfer(
+        &mut self,
+        to: Option<NodeId>,
+        ctx: &mut Context<Self>,
+    ) {
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        let voters = self
+            .membership
+            .active_members
+            .voters
+            .iter(self.config.nodes);
         let mut candidates = voters.filter(|node| *node != self.id);
         let successor = match to {
             Some(to) => candidates.find(|node| *node == to),
-            None => candidates.min_by_key(|node| Reverse(leader.progress[node.index()].match_index)),
+            None => {
+                candidates.min_by_key(|node| Reverse(leader.progress[node.index()].match_index))
+            }
         };
         if successor.is_some() {
             leader.successor = successor;
@@ -234,7 +339,9 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn continue_leadership_transfer(&mut self, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let Some(to) = leader.successor else { return };
         if leader.progress[to.index()].match_index == self.log.last_index() {
             // The successor could win an election while the old leader still has a lease.

@@ -10,8 +10,8 @@ use crate::protocols::kv_log::{self, state_digest};
 use crate::protocols::moments;
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{
-    ClientSessions, CommandBatch, Configuration, KvCommand, KvMachine, LogTransferMode, SnapshotTransfer,
-    StateMachine,
+    ClientSessions, CommandBatch, Configuration, KvCommand, KvMachine, LogTransferMode,
+    SnapshotTransfer, StateMachine,
 };
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -39,7 +39,10 @@ pub struct Log<C = KvCommand> {
 
 impl<C> Default for Log<C> {
     fn default() -> Self {
-        Log { base: Default::default(), entries: Vec::new() }
+        Log {
+            base: Default::default(),
+            entries: Vec::new(),
+        }
     }
 }
 
@@ -62,12 +65,18 @@ impl<C: Clone> Log<C> {
     }
 
     pub fn entries_from(&self, first: LogIndex, max: usize) -> &[Entry<C>] {
-        let rest = first.position_after(self.base.0).and_then(|at| self.entries.get(at..)).unwrap_or(&[]);
+        let rest = first
+            .position_after(self.base.0)
+            .and_then(|at| self.entries.get(at..))
+            .unwrap_or(&[]);
         &rest[..rest.len().min(max)]
     }
 
     pub fn replace_entries_from(&mut self, first: LogIndex, entries: &[Entry<C>]) {
-        let Some(position) = first.position_after(self.base.0).filter(|at| *at <= self.entries.len()) else {
+        let Some(position) = first
+            .position_after(self.base.0)
+            .filter(|at| *at <= self.entries.len())
+        else {
             let (base, last) = (self.base.0, self.last_index());
             panic!("entry {first:?} does not continue a log from {base:?} to {last:?}");
         };
@@ -79,20 +88,29 @@ impl<C: Clone> Log<C> {
     }
 
     pub fn discard_entries_up_to(&mut self, index: LogIndex) {
-        let Some(position) = index.position_after(self.base.0) else { return };
+        let Some(position) = index.position_after(self.base.0) else {
+            return;
+        };
         self.base = (index, self.entries[position].term);
         self.entries.drain(..=position);
     }
 
     /// If the log has no entry at `index`, returns the index after the last entry.
     pub fn first_index_with_same_term(&self, index: LogIndex) -> LogIndex {
-        let Some(term) = self.term_at_index(index) else { return self.last_index().next() };
-        self.base.0.advance_by(self.entries.partition_point(|entry| entry.term < term)).next()
+        let Some(term) = self.term_at_index(index) else {
+            return self.last_index().next();
+        };
+        self.base
+            .0
+            .advance_by(self.entries.partition_point(|entry| entry.term < term))
+            .next()
     }
 
     pub fn last_index_of_term(&self, term: Term) -> Option<LogIndex> {
         let end = self.entries.partition_point(|entry| entry.term <= term);
-        let last = end.checked_sub(1).map_or(self.base.1, |last| self.entries[last].term);
+        let last = end
+            .checked_sub(1)
+            .map_or(self.base.1, |last| self.entries[last].term);
         (last == term).then(|| self.base.0.advance_by(end))
     }
 
@@ -113,21 +131,31 @@ pub struct SnapshotMetadata {
 
 impl<M: StateMachine> Raft<M> {
     pub(super) fn last_index_in_snapshot(&self) -> LogIndex {
-        self.snapshot.as_ref().map_or(LogIndex(0), |snapshot| snapshot.covers.last_index)
+        self.snapshot
+            .as_ref()
+            .map_or(LogIndex(0), |snapshot| snapshot.covers.last_index)
     }
 
     #[cold]
     pub(super) fn take_snapshot(&mut self, ctx: &mut Context<Self>) {
         const METADATA_BYTES: u64 = 48;
         let last_index = self.last_applied;
-        let Some(last_term) = self.log.term_at_index(last_index) else { return };
+        let Some(last_term) = self.log.term_at_index(last_index) else {
+            return;
+        };
         let mut machine = self.machine.create_snapshot();
-        if let Some(sessions) = machine.sessions_mut().filter(|_| self.has_bug(Bug::SnapshotWithoutSessions))
+        if let Some(sessions) = machine
+            .sessions_mut()
+            .filter(|_| self.has_bug(Bug::SnapshotWithoutSessions))
         {
             *sessions = ClientSessions::new(self.config.max_sessions as usize, ctx.has_monitors());
         }
         let configuration = self.membership.configuration_at_index(last_index);
-        let covers = SnapshotMetadata { last_index, last_term, configuration };
+        let covers = SnapshotMetadata {
+            last_index,
+            last_term,
+            configuration,
+        };
         self.snapshot = Some(Arc::new(Snapshot::new(covers, METADATA_BYTES, machine)));
         let base = LogIndex(last_index.0.saturating_sub(self.config.snapshot_keep));
         self.log.discard_entries_up_to(base);
@@ -137,12 +165,21 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn rewrite_journal(&mut self, ctx: &mut Context<Self>) {
-        let Some(snapshot) = self.snapshot.clone() else { return };
+        let Some(snapshot) = self.snapshot.clone() else {
+            return;
+        };
         let base = self.log.base;
         let snapshot = DiskRecord::Snapshot { snapshot, base };
-        let vote = DiskRecord::Vote { term: self.term, voted_for: self.voted_for };
+        let vote = DiskRecord::Vote {
+            term: self.term,
+            voted_for: self.voted_for,
+        };
         let entries = Entries::from(self.log.entries.as_slice());
-        let entries = DiskRecord::Entries { first: base.0.next(), entries, commit: self.commit_index };
+        let entries = DiskRecord::Entries {
+            first: base.0.next(),
+            entries,
+            commit: self.commit_index,
+        };
         let ticket = if self.has_bug(Bug::SnapshotInTwoSteps) {
             ctx.compact(vec![vote]);
             ctx.persist(snapshot);
@@ -158,15 +195,34 @@ impl<M: StateMachine> Raft<M> {
         if self.has_bug(Bug::SendsFromZero) {
             let (first, max) = (self.log.base.0.next(), self.config.max_entries);
             let entries = Entries::from(self.log.entries_from(first, max));
-            let (term, commit, prev_index, prev_term) = (self.term, self.commit_index, LogIndex(0), Term(0));
-            let append = Message::AppendEntries { term, prev_index, prev_term, entries, commit, round: 0 };
+            let (term, commit, prev_index, prev_term) =
+                (self.term, self.commit_index, LogIndex(0), Term(0));
+            let append = Message::AppendEntries {
+                term,
+                prev_index,
+                prev_term,
+                entries,
+                commit,
+                round: 0,
+            };
             return ctx.send(peer, append);
         }
         let Some(latest) = &self.snapshot else { return };
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let progress = &mut leader.progress[peer.index()];
-        let (snapshot, offset, length) = progress.mode.next_piece(latest, self.config.snapshot_chunk);
-        ctx.send(peer, Message::InstallSnapshot { term: self.term, snapshot, offset, length });
+        let (snapshot, offset, length) =
+            progress.mode.next_piece(latest, self.config.snapshot_chunk);
+        ctx.send(
+            peer,
+            Message::InstallSnapshot {
+                term: self.term,
+                snapshot,
+                offset,
+                length,
+            },
+        );
     }
 
     pub(super) fn on_snapshot_received(
@@ -175,11 +231,22 @@ impl<M: StateMachine> Raft<M> {
         message: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::SnapshotReceived { last_index, received: acknowledged, .. } = *message else { return };
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Message::SnapshotReceived {
+            last_index,
+            received: acknowledged,
+            ..
+        } = *message
+        else {
+            return;
+        };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let progress = &mut leader.progress[from.index()];
         progress.has_responded = true;
-        let LogTransferMode::Snapshot { snapshot, received } = &mut progress.mode else { return };
+        let LogTransferMode::Snapshot { snapshot, received } = &mut progress.mode else {
+            return;
+        };
         // A duplicated acknowledgement must not make the leader send a piece of the snapshot twice.
         if snapshot.covers.last_index == last_index && acknowledged != *received {
             *received = acknowledged;
@@ -193,10 +260,23 @@ impl<M: StateMachine> Raft<M> {
         message: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::InstallSnapshot { ref snapshot, offset, length, .. } = *message else { return };
+        let Message::InstallSnapshot {
+            ref snapshot,
+            offset,
+            length,
+            ..
+        } = *message
+        else {
+            return;
+        };
         self.follow_leader(from, ctx);
-        let SnapshotMetadata { last_index, last_term, .. } = snapshot.covers;
-        let is_known = last_index <= self.log.base.0 || self.log.term_at_index(last_index) == Some(last_term);
+        let SnapshotMetadata {
+            last_index,
+            last_term,
+            ..
+        } = snapshot.covers;
+        let is_known =
+            last_index <= self.log.base.0 || self.log.term_at_index(last_index) == Some(last_term);
         if is_known && !self.has_bug(Bug::SnapshotDiscardsSuffix) {
             // The follower may already have acknowledged entries after the snapshot (Raft §7).
             self.commit_entries_up_to(last_index, ctx);
@@ -205,10 +285,20 @@ impl<M: StateMachine> Raft<M> {
             let received = SnapshotTransfer::receive_piece(&mut self.incoming, id, piece);
             if received < snapshot.size {
                 ctx.report_moment(&moments::SNAPSHOT_PART, Some(from));
-                return ctx.send(from, Message::SnapshotReceived { term: self.term, last_index, received });
+                return ctx.send(
+                    from,
+                    Message::SnapshotReceived {
+                        term: self.term,
+                        last_index,
+                        received,
+                    },
+                );
             }
             self.incoming = None;
-            self.log = Log { base: (last_index, last_term), ..Log::default() };
+            self.log = Log {
+                base: (last_index, last_term),
+                ..Log::default()
+            };
             self.restore_snapshot(snapshot.clone());
             self.rewrite_journal(ctx);
             self.emit_restored_event(ctx);
@@ -217,7 +307,14 @@ impl<M: StateMachine> Raft<M> {
             ctx.report_moment(&moments::SNAPSHOT_INSTALLED, Some(from));
         }
         let result = AppendResult::Matched(last_index);
-        ctx.send(from, Message::Appended { term: self.term, round: 0, result });
+        ctx.send(
+            from,
+            Message::Appended {
+                term: self.term,
+                round: 0,
+                result,
+            },
+        );
     }
 
     pub(super) fn restore_snapshot(&mut self, snapshot: Arc<Snapshot<M>>) {
@@ -227,15 +324,24 @@ impl<M: StateMachine> Raft<M> {
         }
         self.membership = Membership::new(at, members, self.config.activation);
         self.machine = snapshot.machine.clone();
-        (self.commit_index, self.last_applied) = (snapshot.covers.last_index, snapshot.covers.last_index);
+        (self.commit_index, self.last_applied) =
+            (snapshot.covers.last_index, snapshot.covers.last_index);
         self.snapshot = Some(snapshot);
     }
 
     pub(super) fn emit_restored_event(&self, ctx: &mut Context<Self>) {
-        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else { return };
+        let Some(snapshot) = self.snapshot.as_ref().filter(|_| ctx.has_monitors()) else {
+            return;
+        };
         let (index, term) = (snapshot.covers.last_index.0, snapshot.covers.last_term.0);
-        let (_, members) = self.membership.configuration_at_index(snapshot.covers.last_index);
-        ctx.observe(LogEvent::Restored { index, term, state: state_digest(&self.machine, &members) });
+        let (_, members) = self
+            .membership
+            .configuration_at_index(snapshot.covers.last_index);
+        ctx.observe(LogEvent::Restored {
+            index,
+            term,
+            state: state_digest(&self.machine, &members),
+        });
     }
 }
 
@@ -244,7 +350,9 @@ impl<M: StateMachine> ReplicatedLog for Raft<M> {
     type Machine = M;
 
     fn find_surviving_machine(nodes: &[&Self]) -> Option<M> {
-        let node = nodes.iter().max_by_key(|node| (node.log.last_term(), node.log.last_index()))?;
+        let node = nodes
+            .iter()
+            .max_by_key(|node| (node.log.last_term(), node.log.last_index()))?;
         let mut machine = node.machine.clone();
         for entry in node.log.entries_from(node.last_applied.next(), usize::MAX) {
             entry.command.apply(&mut machine, false);
@@ -258,8 +366,14 @@ mod tests {
     use super::*;
 
     fn create_log_with_terms(terms: &[u64]) -> Log {
-        let entries = terms.iter().map(|term| Entry { term: Term(*term), command: Command::Noop });
-        Log { entries: entries.collect(), ..Log::default() }
+        let entries = terms.iter().map(|term| Entry {
+            term: Term(*term),
+            command: Command::Noop,
+        });
+        Log {
+            entries: entries.collect(),
+            ..Log::default()
+        }
     }
 
     #[test]
@@ -273,7 +387,11 @@ mod tests {
         assert_eq!(log.term_at_index(LogIndex(0)), Some(Term(0)));
         assert_eq!(log.term_at_index(LogIndex(7)), None);
         log.discard_entries_up_to(LogIndex(4));
-        assert_eq!(log.first_index_with_same_term(LogIndex(6)), LogIndex(5), "the first remaining entry");
+        assert_eq!(
+            log.first_index_with_same_term(LogIndex(6)),
+            LogIndex(5),
+            "the first remaining entry"
+        );
         assert_eq!(log.last_index_of_term(Term(4)), Some(LogIndex(6)));
         assert_eq!(log.last_index_of_term(Term(2)), None);
     }
@@ -284,13 +402,35 @@ mod tests {
         log.discard_entries_up_to(LogIndex(3));
         log.discard_entries_up_to(LogIndex(2));
         assert_eq!(log.base, (LogIndex(3), Term(2)));
-        assert_eq!((log.term_at_index(LogIndex(3)), log.term_at_index(LogIndex(2))), (Some(Term(2)), None));
+        assert_eq!(
+            (
+                log.term_at_index(LogIndex(3)),
+                log.term_at_index(LogIndex(2))
+            ),
+            (Some(Term(2)), None)
+        );
         assert_eq!((log.last_index(), log.last_term()), (LogIndex(4), Term(3)));
-        assert_eq!((log.entries_from(LogIndex(3), 9).len(), log.entries_from(LogIndex(4), 9).len()), (0, 1));
+        assert_eq!(
+            (
+                log.entries_from(LogIndex(3), 9).len(),
+                log.entries_from(LogIndex(4), 9).len()
+            ),
+            (0, 1)
+        );
         log.discard_entries_up_to(LogIndex(4));
         assert_eq!((log.last_index(), log.last_term()), (LogIndex(4), Term(3)));
-        assert_eq!(log.last_index_of_term(Term(3)), Some(LogIndex(4)), "discarded, but its term is known");
-        log.replace_entries_from(LogIndex(5), &[Entry { term: Term(7), command: Command::Noop }]);
+        assert_eq!(
+            log.last_index_of_term(Term(3)),
+            Some(LogIndex(4)),
+            "discarded, but its term is known"
+        );
+        log.replace_entries_from(
+            LogIndex(5),
+            &[Entry {
+                term: Term(7),
+                command: Command::Noop,
+            }],
+        );
         assert_eq!((log.last_index(), log.last_term()), (LogIndex(5), Term(7)));
     }
 

@@ -1,16 +1,17 @@
 //! Cluster members (dissertation, chapter 4).
 //!
-//! A configuration is an entry of the log. A node uses the latest configuration in its log (§4.1). With
-//! `activation = "apply"`, a node uses the latest applied configuration, as in etcd.
+//! A configuration is an entry of the log. A node uses the latest configuration in its log (§4.1).
+//! With `activation = "apply"`, a node uses the latest applied configuration, as in etcd.
 //!
 //! 1. An operator requests new members.
-//! 2. The leader waits until it has committed an entry of its own term. Without this commit, two leaders
-//!    could use disjoint majorities (Ongaro on raft-dev, 2015).
+//! 2. The leader waits until it has committed an entry of its own term. Without this commit, two
+//!    leaders could use disjoint majorities (Ongaro on raft-dev, 2015).
 //! 3. Each new voter receives the log (§4.2.1).
-//! 4. With `membership = "joint"`, the leader commits a joint configuration and then the new configuration
-//!    (§4.3). With `"single"`, the leader adds or removes one voter at a time.
+//! 4. With `membership = "joint"`, the leader commits a joint configuration and then the new
+//!    configuration (§4.3). With `"single"`, the leader adds or removes one voter at a time.
 //!
-//! After an election, the new leader ends a joint configuration, but continues no other membership change.
+//! After an election, the new leader ends a joint configuration, but continues no other membership
+//! change.
 
 use super::{
     AppendResult, Bug, Candidate, Command, Entry, FollowerProgress, LogIndex, MembershipActivation,
@@ -33,9 +34,18 @@ pub(super) struct Membership {
 }
 
 impl Membership {
-    pub(super) fn new(index: LogIndex, members: Configuration, activation: MembershipActivation) -> Self {
+    pub(super) fn new(
+        index: LogIndex,
+        members: Configuration,
+        activation: MembershipActivation,
+    ) -> Self {
         let (history, all_members) = (vec![(index, members)], members.members());
-        Membership { history, activation, active_members: members, all_members }
+        Membership {
+            history,
+            activation,
+            active_members: members,
+            all_members,
+        }
     }
 
     #[inline]
@@ -44,13 +54,22 @@ impl Membership {
     }
 
     pub(super) fn configuration_at_index(&self, index: LogIndex) -> (LogIndex, Configuration) {
-        *self.history.iter().rfind(|(at, _)| *at <= index).unwrap_or(&self.history[0])
+        *self
+            .history
+            .iter()
+            .rfind(|(at, _)| *at <= index)
+            .unwrap_or(&self.history[0])
     }
 
     pub(super) fn voter_sets(&self) -> Vec<NodeSet> {
         let (active, (_, latest)) = (self.active_members, self.latest_configuration());
         let mut sets = Vec::new();
-        for set in [active.voters, active.outgoing, latest.voters, latest.outgoing] {
+        for set in [
+            active.voters,
+            active.outgoing,
+            latest.voters,
+            latest.outgoing,
+        ] {
             if !set.is_empty() && !sets.contains(&set) {
                 sets.push(set);
             }
@@ -93,7 +112,11 @@ impl Membership {
     }
 
     pub(super) fn discard_old_configurations(&mut self, index: LogIndex) {
-        let covered = self.history.iter().rposition(|(at, _)| *at <= index).unwrap_or(0);
+        let covered = self
+            .history
+            .iter()
+            .rposition(|(at, _)| *at <= index)
+            .unwrap_or(0);
         self.history.drain(..covered);
         self.update_member_sets();
     }
@@ -128,16 +151,23 @@ const MAX_ROUNDS: u32 = 10;
 impl<M: StateMachine> Raft<M> {
     pub(super) fn change_members(&mut self, command: RaftAdmin, ctx: &mut Context<Self>) {
         let (_, members) = self.membership.latest_configuration();
-        let Some(goal) = self.choose_new_members(command, members) else { return };
+        let Some(goal) = self.choose_new_members(command, members) else {
+            return;
+        };
         // Without a responsive quorum, the new members could not commit entries.
         let can_commit = goal.has_quorum(self.config.nodes, |node| self.responds(node));
         let overlaps = self.has_bug(Bug::ChangesWhileChanging);
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let is_changing = (leader.change.goal.is_some() || members.is_joint()) && !overlaps;
         if !can_commit || is_changing || leader.refuses_proposals() {
             return;
         }
-        leader.change = MembershipChange { goal: Some(goal), ..MembershipChange::default() };
+        leader.change = MembershipChange {
+            goal: Some(goal),
+            ..MembershipChange::default()
+        };
         self.propose_next_configuration(ctx);
     }
 
@@ -147,11 +177,16 @@ impl<M: StateMachine> Raft<M> {
         }
         let nodes = self.config.nodes;
         let exists = |node: &NodeId| node.0 < nodes;
-        let Configuration { voters, learners, .. } = now;
+        let Configuration {
+            voters, learners, ..
+        } = now;
         let mut new = now.without_old_voters();
-        let pick = |set: NodeSet| pick_node_by_hash(set, nodes, self.term.0 << 32 ^ self.log.last_index().0);
+        let pick = |set: NodeSet| {
+            pick_node_by_hash(set, nodes, self.term.0 << 32 ^ self.log.last_index().0)
+        };
         let outside = |set: NodeSet| NodeSet::from_node_count(nodes).difference(set);
-        let new_voter = |node: Option<NodeId>| node.or_else(|| pick(outside(voters))).filter(exists);
+        let new_voter =
+            |node: Option<NodeId>| node.or_else(|| pick(outside(voters))).filter(exists);
         let is_silent = |node: &NodeId| !self.responds(*node);
         let any_voter = || voters.iter(nodes).find(is_silent).or_else(|| pick(voters));
         match command {
@@ -159,22 +194,32 @@ impl<M: StateMachine> Raft<M> {
             RaftAdmin::Add(node) => new.voters = voters.with_node(new_voter(node)?),
             RaftAdmin::AddLearner(node) => {
                 let can_learn = |node: &NodeId| exists(node) && !voters.contains(*node);
-                let node = node.or_else(|| pick(outside(now.members()))).filter(can_learn)?;
+                let node = node
+                    .or_else(|| pick(outside(now.members())))
+                    .filter(can_learn)?;
                 new.learners = learners.with_node(node);
             }
             RaftAdmin::Remove(node) => {
                 let can_pick = voters.len(nodes) > MIN_MEMBERS;
-                let node = node.or_else(|| can_pick.then(any_voter).flatten()).filter(exists)?;
-                (new.voters, new.learners) = (voters.without_node(node), learners.without_node(node));
+                let node = node
+                    .or_else(|| can_pick.then(any_voter).flatten())
+                    .filter(exists)?;
+                (new.voters, new.learners) =
+                    (voters.without_node(node), learners.without_node(node));
             }
             RaftAdmin::Replace { out, by } => {
                 let out = out.or_else(any_voter).filter(|out| voters.contains(*out))?;
                 new.voters = voters.without_node(out).with_node(new_voter(by)?);
             }
-            RaftAdmin::Members(set) => new.voters = set.unwrap_or_else(|| self.pick_responsive_voters()),
+            RaftAdmin::Members(set) => {
+                new.voters = set.unwrap_or_else(|| self.pick_responsive_voters())
+            }
         }
         new.learners = new.learners.difference(new.voters);
-        let all_exist = new.voters.difference(NodeSet::from_node_count(nodes)).is_empty();
+        let all_exist = new
+            .voters
+            .difference(NodeSet::from_node_count(nodes))
+            .is_empty();
         (all_exist && !new.voters.is_empty() && new != now).then_some(new)
     }
 
@@ -183,24 +228,36 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn pick_responsive_voters(&self) -> NodeSet {
-        let nodes: Vec<_> = (0..self.config.nodes).map(NodeId).filter(|node| self.responds(*node)).collect();
+        let nodes: Vec<_> = (0..self.config.nodes)
+            .map(NodeId)
+            .filter(|node| self.responds(*node))
+            .collect();
         let word = mix_bits(self.log.last_index().0);
         let spread = nodes.len().saturating_sub(MIN_MEMBERS).max(1) as u64;
         let size = nodes.len().min(MIN_MEMBERS + (word % spread) as usize);
-        (0..size).map(|i| nodes[(i + (word >> 40) as usize) % nodes.len()]).collect()
+        (0..size)
+            .map(|i| nodes[(i + (word >> 40) as usize) % nodes.len()])
+            .collect()
     }
 
     fn propose_next_configuration(&mut self, ctx: &mut Context<Self>) {
         let (at, now) = self.membership.latest_configuration();
         let bugs = self.config.bugs;
-        let Role::Leader(leader) = &mut self.role else { return };
-        let Some(goal) = leader.change.goal else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        let Some(goal) = leader.change.goal else {
+            return;
+        };
         let is_committed = at <= self.commit_index || bugs.has_bug(Bug::ChangesWhileChanging);
-        let knows_commit = self.commit_index >= leader.noop_index || bugs.has_bug(Bug::ChangesBeforeNoop);
+        let knows_commit =
+            self.commit_index >= leader.noop_index || bugs.has_bug(Bug::ChangesBeforeNoop);
         if !is_committed || !knows_commit || now.is_joint() || leader.change.catching_up.is_some() {
             return;
         }
-        let missing = goal.voters.difference(now.voters.union(leader.change.caught_up));
+        let missing = goal
+            .voters
+            .difference(now.voters.union(leader.change.caught_up));
         if let Some(node) = missing.iter(NodeSet::CAPACITY).next() {
             return self.start_catch_up(node, ctx);
         }
@@ -209,18 +266,31 @@ impl<M: StateMachine> Raft<M> {
         }
         let step = match self.config.change {
             MembershipChangeMethod::Joint if goal.voters == now.voters => goal,
-            MembershipChangeMethod::Joint => Configuration { outgoing: now.voters, ..goal },
+            MembershipChangeMethod::Joint => Configuration {
+                outgoing: now.voters,
+                ..goal
+            },
             MembershipChangeMethod::Single => change_one_voter(now, goal, self.id),
         };
         self.propose_configuration(step, ctx);
     }
 
     fn propose_configuration(&mut self, members: Configuration, ctx: &mut Context<Self>) {
-        assert!(!members.voters.is_empty(), "a configuration has at least one voter");
+        assert!(
+            !members.voters.is_empty(),
+            "a configuration has at least one voter"
+        );
         let receivers = self.replication_targets();
-        let Role::Leader(leader) = &mut self.role else { return };
-        for node in members.members().difference(receivers).iter(NodeSet::CAPACITY) {
-            leader.progress[node.index()] = FollowerProgress::new(&self.config, self.log.last_index());
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        for node in members
+            .members()
+            .difference(receivers)
+            .iter(NodeSet::CAPACITY)
+        {
+            leader.progress[node.index()] =
+                FollowerProgress::new(&self.config, self.log.last_index());
         }
         self.propose(Command::Configure(members), None, ctx);
         ctx.report_moment(&moments::RECONFIGURED, None);
@@ -229,8 +299,15 @@ impl<M: StateMachine> Raft<M> {
     fn start_catch_up(&mut self, node: NodeId, ctx: &mut Context<Self>) {
         let until = self.log.last_index();
         let receives_log = self.replication_targets().contains(node);
-        let Role::Leader(leader) = &mut self.role else { return };
-        leader.change.catching_up = Some(CatchUpRound { node, round: 1, started_at: ctx.now(), until });
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        leader.change.catching_up = Some(CatchUpRound {
+            node,
+            round: 1,
+            started_at: ctx.now(),
+            until,
+        });
         if !receives_log {
             leader.progress[node.index()] = FollowerProgress::new(&self.config, until);
         }
@@ -240,11 +317,16 @@ impl<M: StateMachine> Raft<M> {
         self.on_catch_up_progress(ctx);
     }
 
-    /// A new voter has caught up if a catch-up round took less than the minimum election timeout (§4.2.1).
+    /// A new voter has caught up if a catch-up round took less than the minimum election timeout
+    /// (§4.2.1).
     pub(super) fn on_catch_up_progress(&mut self, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let change = &mut leader.change;
-        let Some(catch_up) = &mut change.catching_up else { return };
+        let Some(catch_up) = &mut change.catching_up else {
+            return;
+        };
         if leader.progress[catch_up.node.index()].match_index < catch_up.until {
             return;
         }
@@ -256,15 +338,25 @@ impl<M: StateMachine> Raft<M> {
             *change = MembershipChange::default();
         } else {
             let (round, until) = (catch_up.round + 1, self.log.last_index());
-            *catch_up = CatchUpRound { round, started_at: ctx.now(), until, ..*catch_up };
+            *catch_up = CatchUpRound {
+                round,
+                started_at: ctx.now(),
+                until,
+                ..*catch_up
+            };
         }
     }
 
     /// If a new voter does not catch up in time, the leader cancels the membership change.
     pub(super) fn check_catch_up_timeout(&mut self, ctx: &mut Context<Self>) {
         let (now, timeout) = (ctx.now(), self.config.election_timeout_max * 10);
-        let Role::Leader(leader) = &mut self.role else { return };
-        let started_at = leader.change.catching_up.map(|catch_up| catch_up.started_at);
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        let started_at = leader
+            .change
+            .catching_up
+            .map(|catch_up| catch_up.started_at);
         // If a catch-up round starts in the future, the leader's clock was set back.
         if started_at.is_some_and(|start| now < start || now.since(start) > timeout) {
             leader.change = MembershipChange::default();
@@ -278,7 +370,9 @@ impl<M: StateMachine> Raft<M> {
         }
         let (_, committed) = self.membership.configuration_at_index(self.commit_index);
         if committed.is_joint() {
-            let Role::Leader(leader) = &self.role else { return };
+            let Role::Leader(leader) = &self.role else {
+                return;
+            };
             if self.commit_index >= leader.noop_index {
                 self.propose_configuration(committed.without_old_voters(), ctx);
             }
@@ -287,10 +381,12 @@ impl<M: StateMachine> Raft<M> {
         } else if let Role::Leader(leader) = &mut self.role
             && leader.resign_round.is_none()
         {
-            // With `activation = "apply"`, a removed leader stays a voter until members apply its removal.
+            // With `activation = "apply"`, a removed leader stays a voter until members apply its
+            // removal.
             leader.reads.latest_round += 1;
             leader.resign_round = Some(leader.reads.latest_round);
-            self.peers().for_each(|peer| self.send_append_entries(peer, ctx));
+            self.peers()
+                .for_each(|peer| self.send_append_entries(peer, ctx));
         }
     }
 
@@ -301,10 +397,21 @@ impl<M: StateMachine> Raft<M> {
         response: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::Appended { round, result: AppendResult::Matched(index), .. } = *response else { return };
+        let Message::Appended {
+            round,
+            result: AppendResult::Matched(index),
+            ..
+        } = *response
+        else {
+            return;
+        };
         let ((at, members), nodes) = (self.membership.latest_configuration(), self.config.nodes);
-        let Role::Leader(leader) = &mut self.role else { return };
-        let Some(resign_round) = leader.resign_round else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        let Some(resign_round) = leader.resign_round else {
+            return;
+        };
         // Only a node that stores the removal entry can know that the removal is committed.
         if round >= resign_round && index >= at {
             leader.informed_members = leader.informed_members.with_node(from);
@@ -314,29 +421,58 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// With `activation = "apply"`, members may need the vote of a removed node until they apply the removal.
-    /// The removed node therefore reports its commit index to the members (etcd issue 12359). A new voter that
-    /// cannot campaign yet does the same, and receives a later commit index (`inform_new_voter`).
+    /// With `activation = "apply"`, members may need the vote of a removed node until they apply
+    /// the removal. The removed node therefore reports its commit index to the members (etcd issue
+    /// 12359). A new voter that cannot campaign yet does the same, and receives a later commit
+    /// index (`inform_new_voter`).
     pub(super) fn report_commit_index(&self, candidate: Candidate, ctx: &mut Context<Self>) {
-        let cannot_campaign = self.config.activation == MembershipActivation::Apply && !self.can_campaign();
+        let cannot_campaign =
+            self.config.activation == MembershipActivation::Apply && !self.can_campaign();
         if !cannot_campaign || self.is_up_to_date(candidate) {
             return;
         }
         let index = self.commit_index;
-        let Some(term) = self.log.term_at_index(index).filter(|_| index > LogIndex(0)) else { return };
-        let is_member = self.membership.latest_configuration().1.members().contains(candidate.id);
+        let Some(term) = self
+            .log
+            .term_at_index(index)
+            .filter(|_| index > LogIndex(0))
+        else {
+            return;
+        };
+        let is_member = self
+            .membership
+            .latest_configuration()
+            .1
+            .members()
+            .contains(candidate.id);
         if is_member || (candidate.last_index >= index && candidate.last_term >= term) {
-            let to = self.membership.all_members.without_node(self.id).with_node(candidate.id);
-            to.iter(self.config.nodes).for_each(|node| ctx.send(node, Message::Committed { index, term }));
+            let to = self
+                .membership
+                .all_members
+                .without_node(self.id)
+                .with_node(candidate.id);
+            to.iter(self.config.nodes)
+                .for_each(|node| ctx.send(node, Message::Committed { index, term }));
         }
     }
 
-    /// With `activation = "apply"`, a new voter cannot campaign until it learns that its addition is committed. If
-    /// it also has the latest log, it rejects all other candidates, so one of them must report the commit.
-    pub(super) fn inform_new_voter(&self, node: NodeId, its_commit: LogIndex, ctx: &mut Context<Self>) {
-        let (index, (changed_at, members)) =
-            (self.commit_index, self.membership.configuration_at_index(self.commit_index));
-        let is_candidate = matches!(self.role, Role::PreCandidate { .. } | Role::Candidate { .. });
+    /// With `activation = "apply"`, a new voter cannot campaign until it learns that its addition
+    /// is committed. If it also has the latest log, it rejects all other candidates, so one of them
+    /// must report the commit.
+    pub(super) fn inform_new_voter(
+        &self,
+        node: NodeId,
+        its_commit: LogIndex,
+        ctx: &mut Context<Self>,
+    ) {
+        let (index, (changed_at, members)) = (
+            self.commit_index,
+            self.membership.configuration_at_index(self.commit_index),
+        );
+        let is_candidate = matches!(
+            self.role,
+            Role::PreCandidate { .. } | Role::Candidate { .. }
+        );
         let is_needed = is_candidate && members.is_voter(node) && its_commit < changed_at;
         if let Some(term) = self.log.term_at_index(index).filter(|_| is_needed) {
             ctx.send(node, Message::Committed { index, term });
@@ -344,7 +480,12 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// If two logs have the same term at an index, they are equal up to this index (Raft §5.3).
-    pub(super) fn on_reported_commit_index(&mut self, index: LogIndex, term: Term, ctx: &mut Context<Self>) {
+    pub(super) fn on_reported_commit_index(
+        &mut self,
+        index: LogIndex,
+        term: Term,
+        ctx: &mut Context<Self>,
+    ) {
         let is_leader = matches!(self.role, Role::Leader(_));
         if !is_leader && index > self.commit_index && self.log.term_at_index(index) == Some(term) {
             self.commit_entries_up_to(index, ctx);
@@ -352,8 +493,14 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn required_majorities(&self) -> Vec<Quorum> {
-        let quorum = |set: NodeSet| Quorum::majority("voting members", set.iter(self.config.nodes).collect());
-        self.membership.voter_sets().into_iter().map(quorum).collect()
+        let quorum = |set: NodeSet| {
+            Quorum::majority("voting members", set.iter(self.config.nodes).collect())
+        };
+        self.membership
+            .voter_sets()
+            .into_iter()
+            .map(quorum)
+            .collect()
     }
 
     pub(super) fn can_win_election(&self, available: &[(NodeId, &Self)]) -> bool {
@@ -363,10 +510,18 @@ impl<M: StateMachine> Raft<M> {
         let knows_commit = |node: &Self| {
             self.log.term_at_index(node.commit_index) == node.log.term_at_index(node.commit_index)
         };
-        let grants = |node: &Self| node.log.is_up_to_date(index, term) || (reports && knows_commit(node));
-        let voters: Vec<_> = available.iter().filter(|(_, node)| grants(node)).map(|(id, _)| *id).collect();
+        let grants =
+            |node: &Self| node.log.is_up_to_date(index, term) || (reports && knows_commit(node));
+        let voters: Vec<_> = available
+            .iter()
+            .filter(|(_, node)| grants(node))
+            .map(|(id, _)| *id)
+            .collect();
         self.membership.can_campaign(self.id, self.commit_index)
-            && self.required_majorities().iter().all(|quorum| quorum.is_met(&voters))
+            && self
+                .required_majorities()
+                .iter()
+                .all(|quorum| quorum.is_met(&voters))
     }
 }
 
@@ -380,7 +535,11 @@ fn change_one_voter(now: Configuration, goal: Configuration, leader: NodeId) -> 
     } else {
         return goal;
     };
-    Configuration { voters, outgoing: NodeSet::EMPTY, learners: now.learners.difference(voters) }
+    Configuration {
+        voters,
+        outgoing: NodeSet::EMPTY,
+        learners: now.learners.difference(voters),
+    }
 }
 
 #[cfg(test)]
@@ -392,13 +551,19 @@ mod tests {
     }
 
     fn create_membership_entry(count: u32) -> Entry {
-        Entry { term: Term(1), command: Command::Configure(create_voter_configuration(count)) }
+        Entry {
+            term: Term(1),
+            command: Command::Configure(create_voter_configuration(count)),
+        }
     }
 
     #[test]
     fn truncation_undoes_a_membership_change() {
-        let mut membership =
-            Membership::new(LogIndex(0), create_voter_configuration(3), MembershipActivation::Append);
+        let mut membership = Membership::new(
+            LogIndex(0),
+            create_voter_configuration(3),
+            MembershipActivation::Append,
+        );
         membership.add_configurations(LogIndex(5), &[create_membership_entry(4)]);
         assert_eq!(membership.active_members, create_voter_configuration(4));
         assert!(membership.can_campaign(NodeId(3), LogIndex(0)));
@@ -414,9 +579,15 @@ mod tests {
 
     #[test]
     fn applied_entry_activates_its_configuration() {
-        let mut membership =
-            Membership::new(LogIndex(0), create_voter_configuration(3), MembershipActivation::Apply);
-        membership.add_configurations(LogIndex(5), &[create_membership_entry(4), create_membership_entry(5)]);
+        let mut membership = Membership::new(
+            LogIndex(0),
+            create_voter_configuration(3),
+            MembershipActivation::Apply,
+        );
+        membership.add_configurations(
+            LogIndex(5),
+            &[create_membership_entry(4), create_membership_entry(5)],
+        );
         assert_eq!(membership.active_members, create_voter_configuration(3));
         membership.activate_configuration(LogIndex(5));
         assert_eq!(membership.active_members, create_voter_configuration(4));
@@ -426,21 +597,33 @@ mod tests {
 
     #[test]
     fn compaction_keeps_the_active_configuration() {
-        let mut membership =
-            Membership::new(LogIndex(0), create_voter_configuration(3), MembershipActivation::Append);
-        membership.add_configurations(LogIndex(5), &[create_membership_entry(4), create_membership_entry(5)]);
+        let mut membership = Membership::new(
+            LogIndex(0),
+            create_voter_configuration(3),
+            MembershipActivation::Append,
+        );
+        membership.add_configurations(
+            LogIndex(5),
+            &[create_membership_entry(4), create_membership_entry(5)],
+        );
         membership.discard_old_configurations(LogIndex(5));
         assert_eq!(
             membership.configuration_at_index(LogIndex(5)),
             (LogIndex(5), create_voter_configuration(4))
         );
-        assert_eq!(membership.latest_configuration(), (LogIndex(6), create_voter_configuration(5)));
+        assert_eq!(
+            membership.latest_configuration(),
+            (LogIndex(6), create_voter_configuration(5))
+        );
     }
 
     #[test]
     fn removed_voter_can_campaign_until_its_removal_is_committed() {
-        let mut membership =
-            Membership::new(LogIndex(0), create_voter_configuration(3), MembershipActivation::Append);
+        let mut membership = Membership::new(
+            LogIndex(0),
+            create_voter_configuration(3),
+            MembershipActivation::Append,
+        );
         membership.add_configurations(LogIndex(5), &[create_membership_entry(2)]);
         assert!(membership.can_campaign(NodeId(2), LogIndex(4)));
         assert!(!membership.can_campaign(NodeId(2), LogIndex(5)));
@@ -449,7 +632,8 @@ mod tests {
 
     #[test]
     fn voters_change_one_at_a_time() {
-        let voters = |nodes: &[u32]| Configuration::with_voters(nodes.iter().copied().map(NodeId).collect());
+        let voters =
+            |nodes: &[u32]| Configuration::with_voters(nodes.iter().copied().map(NodeId).collect());
         let (mut now, goal) = (voters(&[0, 1, 2]), voters(&[2, 3, 4]));
         let mut steps = Vec::new();
         while now != goal {

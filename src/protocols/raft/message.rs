@@ -12,10 +12,21 @@ use crate::replication::{KvCommand, StateMachine, payload_sizes};
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Message<C = KvCommand, S = Snapshot> {
     /// A candidate requests a vote, and reports the last entry of its log (Raft §5.4.1).
-    RequestVote { term: Term, ballot: VoteKind, last_index: LogIndex, last_term: Term },
-    /// A granted pre-vote contains the requested term. Every other vote response contains the voter's term.
-    Vote { term: Term, granted: bool, pre: bool },
-    /// The leader replicates the entries after `prev_index` (Raft §5.3). A heartbeat contains no entries.
+    RequestVote {
+        term: Term,
+        ballot: VoteKind,
+        last_index: LogIndex,
+        last_term: Term,
+    },
+    /// A granted pre-vote contains the requested term. Every other vote response contains the
+    /// voter's term.
+    Vote {
+        term: Term,
+        granted: bool,
+        pre: bool,
+    },
+    /// The leader replicates the entries after `prev_index` (Raft §5.3). A heartbeat contains no
+    /// entries.
     AppendEntries {
         term: Term,
         prev_index: LogIndex,
@@ -26,17 +37,35 @@ pub enum Message<C = KvCommand, S = Snapshot> {
         round: u64,
     },
     /// The response to `AppendEntries`.
-    Appended { term: Term, round: u64, result: AppendResult },
+    Appended {
+        term: Term,
+        round: u64,
+        result: AppendResult,
+    },
     /// The follower uses the snapshot only after all bytes have arrived (Raft §7).
-    InstallSnapshot { term: Term, snapshot: Arc<S>, offset: u64, length: u32 },
+    InstallSnapshot {
+        term: Term,
+        snapshot: Arc<S>,
+        offset: u64,
+        length: u32,
+    },
     /// The follower has the first `received` bytes of an incomplete snapshot.
-    SnapshotReceived { term: Term, last_index: LogIndex, received: u64 },
+    SnapshotReceived {
+        term: Term,
+        last_index: LogIndex,
+        received: u64,
+    },
     /// The leader asks its successor to start an election immediately (dissertation §3.10).
     TimeoutNow { term: Term },
     /// A follower requests the commit index for a read (dissertation §6.4).
     ReadIndex { term: Term, question: u64 },
-    /// The response to `ReadIndex`. The follower answers the read after it has applied the entry at `index`.
-    ReadIndexIs { term: Term, question: u64, index: LogIndex },
+    /// The response to `ReadIndex`. The follower answers the read after it has applied the entry at
+    /// `index`.
+    ReadIndexIs {
+        term: Term,
+        question: u64,
+        index: LogIndex,
+    },
     /// A removed node reports its last committed entry to the members.
     Committed { index: LogIndex, term: Term },
 }
@@ -61,18 +90,33 @@ pub(super) struct Candidate {
 pub enum AppendResult {
     /// The logs of the follower and the leader match up to the given index.
     Matched(LogIndex),
-    /// `term` is the term of the follower's entry at `prev_index`, and `first` is the first index of that
-    /// term. Without an entry at `prev_index`, `first` is the index after the follower's last entry.
-    Conflict { prev_index: LogIndex, term: Option<Term>, first: LogIndex },
+    /// `term` is the term of the follower's entry at `prev_index`, and `first` is the first index
+    /// of that term. Without an entry at `prev_index`, `first` is the index after the follower's
+    /// last entry.
+    Conflict {
+        prev_index: LogIndex,
+        term: Option<Term>,
+        first: LogIndex,
+    },
 }
 
-/// The record `Entries` replaces all log entries from index `first` on. The record `Snapshot` empties the
-/// log, which then continues after the entry `base`.
+/// The record `Entries` replaces all log entries from index `first` on. The record `Snapshot`
+/// empties the log, which then continues after the entry `base`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum DiskRecord<C = KvCommand, S = Snapshot> {
-    Vote { term: Term, voted_for: Option<NodeId> },
-    Entries { first: LogIndex, entries: Entries<C>, commit: LogIndex },
-    Snapshot { snapshot: Arc<S>, base: (LogIndex, Term) },
+    Vote {
+        term: Term,
+        voted_for: Option<NodeId>,
+    },
+    Entries {
+        first: LogIndex,
+        entries: Entries<C>,
+        commit: LogIndex,
+    },
+    Snapshot {
+        snapshot: Arc<S>,
+        base: (LogIndex, Term),
+    },
 }
 
 pub type MessageOf<M> = Message<<M as StateMachine>::Command, Snapshot<M>>;
@@ -80,8 +124,21 @@ pub type RecordOf<M> = DiskRecord<<M as StateMachine>::Command, Snapshot<M>>;
 
 impl Message {
     pub const KINDS: &'static [&'static str] = concat_slices![
-        &["RequestVote", "PreVote", "Vote", "AppendEntries", "Appended"],
-        &["InstallSnapshot", "SnapshotReceived", "TimeoutNow", "ReadIndex", "ReadIndexIs", "Committed"],
+        &[
+            "RequestVote",
+            "PreVote",
+            "Vote",
+            "AppendEntries",
+            "Appended"
+        ],
+        &[
+            "InstallSnapshot",
+            "SnapshotReceived",
+            "TimeoutNow",
+            "ReadIndex",
+            "ReadIndexIs",
+            "Committed"
+        ],
         KvService::MESSAGE_KINDS,
     ];
 }
@@ -91,8 +148,15 @@ impl<C, S> Message<C, S> {
     #[inline]
     pub fn term(&self) -> Term {
         match self {
-            Message::RequestVote { ballot: VoteKind::PreVote, .. }
-            | Message::Vote { pre: true, granted: true, .. }
+            Message::RequestVote {
+                ballot: VoteKind::PreVote,
+                ..
+            }
+            | Message::Vote {
+                pre: true,
+                granted: true,
+                ..
+            }
             | Message::Committed { .. } => Term(0),
             Message::RequestVote { term, .. }
             | Message::Vote { term, .. }
@@ -115,7 +179,11 @@ const VOTE_RESPONSE_BYTES: u32 = 10;
 pub const VOTE_BYTES: u64 = (REQUEST_VOTE_BYTES + VOTE_RESPONSE_BYTES) as u64;
 
 fn count_entry_bytes<C: Payload>(entries: &Entries<C>) -> u32 {
-    entries.as_slice().iter().map(|entry| ENTRY_BYTES + entry.command.count_extra_bytes()).sum()
+    entries
+        .as_slice()
+        .iter()
+        .map(|entry| ENTRY_BYTES + entry.command.count_extra_bytes())
+        .sum()
 }
 
 payload_sizes! { impl[M: StateMachine] MessageOf<M> as Message, Message::RequestVote { ballot: VoteKind::PreVote, .. } => "PreVote":

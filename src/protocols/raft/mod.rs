@@ -2,7 +2,8 @@
 //!
 //! Comments cite two sources:
 //!
-//! - Raft: Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (extended), 2014.
+//! - Raft: Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm*
+//!   (extended), 2014.
 //! - Dissertation: Ongaro, *Consensus: Bridging Theory and Practice*, 2014.
 //!
 //! A client's write starts at `Raft::on_request` in `node`, and continues in `replication`.
@@ -23,7 +24,8 @@ mod tests;
 pub use crate::replication::LogIndex;
 pub use admin::RaftAdmin;
 pub use config::{
-    BUGS, Bug, MembershipActivation, MembershipChangeMethod, RaftBugs, RaftConfig, ReadMode, TOLERATED_FAULTS,
+    BUGS, Bug, MembershipActivation, MembershipChangeMethod, RaftBugs, RaftConfig, ReadMode,
+    TOLERATED_FAULTS,
 };
 pub use log::{Command, Entries, Entry, Log, Snapshot, SnapshotMetadata, Term};
 pub use message::{AppendResult, DiskRecord, Message, MessageOf, RecordOf, VOTE_BYTES, VoteKind};

@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::{
-    Bug, Candidate, Command, DiskRecord, ForwardedReads, LeaderState, Log, LogIndex, Membership, Message,
-    MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf, Snapshot, Term, VoteKind,
+    Bug, Candidate, Command, DiskRecord, ForwardedReads, LeaderState, Log, LogIndex, Membership,
+    Message, MessageOf, RaftAdmin, RaftConfig, ReadMode, ReadRequester, RecordOf, Snapshot, Term,
+    VoteKind,
 };
 use crate::base::{ClientId, Damaged, DiskError, JournalId, NodeId, SimTime, Ticket};
 use crate::history::Value;
@@ -45,7 +46,8 @@ pub struct Raft<M: StateMachine = KvMachine> {
     pub(super) leader_contact: Option<SimTime>,
     pub(super) incoming: Option<SnapshotTransfer>,
     pub(super) forwarded_reads: ForwardedReads,
-    /// Only the planted bug [`Bug::SessionsByClock`] uses the time at which the latest session expired.
+    /// Only the planted bug [`Bug::SessionsByClock`] uses the time at which the latest session
+    /// expired.
     pub(super) session_expired_at: SimTime,
 }
 
@@ -53,8 +55,13 @@ pub struct Raft<M: StateMachine = KvMachine> {
 #[derive(Clone, Debug)]
 pub(super) enum Role<M: StateMachine> {
     Follower,
-    PreCandidate { votes: Vec<NodeId> },
-    Candidate { votes: Vec<NodeId>, own_vote: Ticket },
+    PreCandidate {
+        votes: Vec<NodeId>,
+    },
+    Candidate {
+        votes: Vec<NodeId>,
+        own_vote: Ticket,
+    },
     Leader(Box<LeaderState<M>>),
     Stopped,
 }
@@ -93,35 +100,76 @@ impl<M: StateMachine> Process for Raft<M> {
         }
         let in_term = term == self.term;
         match message {
-            Message::AppendEntries { prev_index, prev_term, ref entries, commit, round, .. } if in_term => {
+            Message::AppendEntries {
+                prev_index,
+                prev_term,
+                ref entries,
+                commit,
+                round,
+                ..
+            } if in_term => {
                 self.follow_leader(from, ctx);
                 let result = self.on_append_entries(prev_index, prev_term, entries, commit, ctx);
                 // The engine sends this response when the new entries are durable.
-                ctx.send(from, Message::Appended { term, round, result });
+                ctx.send(
+                    from,
+                    Message::Appended {
+                        term,
+                        round,
+                        result,
+                    },
+                );
             }
-            Message::AppendEntries { prev_index, .. } => self.reject_old_leader(from, prev_index, ctx),
+            Message::AppendEntries { prev_index, .. } => {
+                self.reject_old_leader(from, prev_index, ctx)
+            }
             Message::Appended { .. } if in_term => self.on_append_response(from, &message, ctx),
-            Message::RequestVote { term, ballot, last_index, last_term } => {
-                let candidate = Candidate { id: from, last_index, last_term };
+            Message::RequestVote {
+                term,
+                ballot,
+                last_index,
+                last_term,
+            } => {
+                let candidate = Candidate {
+                    id: from,
+                    last_index,
+                    last_term,
+                };
                 match ballot {
                     VoteKind::PreVote => self.on_pre_vote_request(candidate, term, ctx),
                     _ if term < self.term && self.has_bug(Bug::DropsLowerTerms) => {}
                     _ => self.on_vote_request(candidate, term, ctx),
                 }
             }
-            Message::Vote { term, granted: true, pre } => self.on_vote(from, term, pre, ctx),
-            Message::InstallSnapshot { .. } if in_term => self.on_install_snapshot(from, &message, ctx),
+            Message::Vote {
+                term,
+                granted: true,
+                pre,
+            } => self.on_vote(from, term, pre, ctx),
+            Message::InstallSnapshot { .. } if in_term => {
+                self.on_install_snapshot(from, &message, ctx)
+            }
             Message::InstallSnapshot { ref snapshot, .. } => {
                 self.reject_old_leader(from, snapshot.covers.last_index, ctx);
             }
-            Message::SnapshotReceived { .. } if in_term => self.on_snapshot_received(from, &message, ctx),
+            Message::SnapshotReceived { .. } if in_term => {
+                self.on_snapshot_received(from, &message, ctx)
+            }
             Message::TimeoutNow { .. } if in_term && self.can_campaign() => {
                 self.start_election(VoteKind::Transfer, ctx);
             }
             Message::ReadIndex { question, .. } if in_term => {
-                self.queue_read(ReadRequester::Follower { node: from, question }, ctx);
+                self.queue_read(
+                    ReadRequester::Follower {
+                        node: from,
+                        question,
+                    },
+                    ctx,
+                );
             }
-            Message::ReadIndexIs { question, index, .. } => self.on_read_index_response(question, index, ctx),
+            Message::ReadIndexIs {
+                question, index, ..
+            } => self.on_read_index_response(question, index, ctx),
             Message::Committed { index, term } => {
                 self.on_reported_commit_index(index, term, ctx);
                 self.inform_new_voter(from, index, ctx);
@@ -136,7 +184,9 @@ impl<M: StateMachine> Process for Raft<M> {
             Timer::Heartbeat => self.send_heartbeats(ctx),
             Timer::Quorum => self.step_down_without_quorum(ctx),
             Timer::Transfer => {
-                let Role::Leader(leader) = &mut self.role else { return };
+                let Role::Leader(leader) = &mut self.role else {
+                    return;
+                };
                 leader.successor = None;
             }
         }
@@ -161,7 +211,13 @@ impl<M: StateMachine> Process for Raft<M> {
                 ctx.reply(client, id, LogResponse::NotLeader { leader: None });
             }
             Role::Leader(_) => self.propose(command, Some((client, id)), ctx),
-            _ => ctx.reply(client, id, LogResponse::NotLeader { leader: self.leader }),
+            _ => ctx.reply(
+                client,
+                id,
+                LogResponse::NotLeader {
+                    leader: self.leader,
+                },
+            ),
         }
     }
 
@@ -176,14 +232,20 @@ impl<M: StateMachine> Process for Raft<M> {
         }
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         if result.is_err() && !self.has_bug(Bug::IgnoresFailedSync) {
             // After a failed write, the content of the disk is unknown until a restart.
             return self.stop_node(ctx);
         }
         self.unsynced_write = self.unsynced_write.filter(|latest| *latest != write);
         self.journal_rewrite = self.journal_rewrite.filter(|latest| *latest != write);
-        let is_own_vote = matches!(self.role, Role::Candidate { own_vote, .. } if own_vote == write);
+        let is_own_vote =
+            matches!(self.role, Role::Candidate { own_vote, .. } if own_vote == write);
         if self.config.parallel_vote && is_own_vote {
             self.on_vote(self.id, self.term, false, ctx);
         }
@@ -196,14 +258,24 @@ impl<M: StateMachine> Process for Raft<M> {
 
     fn abstract_state(&self, now: SimTime) -> AbstractState {
         let (changed_at, members) = self.membership.latest_configuration();
-        let membership = (members.is_voter(self.id), members.is_joint(), changed_at > self.commit_index);
+        let membership = (
+            members.is_voter(self.id),
+            members.is_joint(),
+            changed_at > self.commit_index,
+        );
         let activity = match &self.role {
-            Role::Leader(leader) => [self.commit_index >= leader.noop_index, leader.successor.is_some()],
+            Role::Leader(leader) => [
+                self.commit_index >= leader.noop_index,
+                leader.successor.is_some(),
+            ],
             _ => [self.leader.is_some(), self.incoming.is_some()],
         };
         let has_lease =
             matches!(&self.role, Role::Leader(leader) if self.has_valid_lease(&leader.reads, now));
-        let committed_term = self.log.term_at_index(self.commit_index).unwrap_or_default();
+        let committed_term = self
+            .log
+            .term_at_index(self.commit_index)
+            .unwrap_or_default();
         AbstractState::new((std::mem::discriminant(&self.role), has_lease))
             .with_flags((membership, activity))
             .with_terms([self.term.0, self.log.last_term().0, committed_term.0])
@@ -215,21 +287,44 @@ impl<M: StateMachine> Process for Raft<M> {
     }
 
     fn electorates(&self) -> Vec<Vec<NodeId>> {
-        let sets = self.config.supports_member_changes().then(|| self.membership.voter_sets());
-        sets.into_iter().flatten().map(|set| set.iter(NodeSet::CAPACITY).collect()).collect()
+        let sets = self
+            .config
+            .supports_member_changes()
+            .then(|| self.membership.voter_sets());
+        sets.into_iter()
+            .flatten()
+            .map(|set| set.iter(NodeSet::CAPACITY).collect())
+            .collect()
     }
 
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let mut nodes: Vec<&Self> = available.iter().map(|(_, node)| *node).collect();
         nodes.sort_by_key(|node| Reverse((node.log.last_term(), node.log.last_index())));
-        let latest = nodes.first().filter(|node| node.config.supports_member_changes())?;
-        // A node that can win an election has the latest committed configuration. A removed node may lack it.
+        let latest = nodes
+            .first()
+            .filter(|node| node.config.supports_member_changes())?;
+        // A node that can win an election has the latest committed configuration. A removed node
+        // may lack it.
         let electable = nodes.iter().find(|node| node.can_win_election(available));
         let node = electable.unwrap_or(latest);
 
-        let members: Vec<NodeId> = node.membership.active_members.learners.iter(node.config.nodes).collect();
-        let learners = (!members.is_empty()).then_some(Quorum { role: "learners", members, needed: 0 });
-        Some(node.required_majorities().into_iter().chain(learners).collect())
+        let members: Vec<NodeId> = node
+            .membership
+            .active_members
+            .learners
+            .iter(node.config.nodes)
+            .collect();
+        let learners = (!members.is_empty()).then_some(Quorum {
+            role: "learners",
+            members,
+            needed: 0,
+        });
+        Some(
+            node.required_majorities()
+                .into_iter()
+                .chain(learners)
+                .collect(),
+        )
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
@@ -244,7 +339,9 @@ impl<M: StateMachine> Process for Raft<M> {
                 Some(leader) => format!("follows {leader} {term}"),
                 None => format!("has no leader {term}"),
             },
-            Role::PreCandidate { votes } => format!("is a pre-candidate {term} with pre-votes of {votes:?}"),
+            Role::PreCandidate { votes } => {
+                format!("is a pre-candidate {term} with pre-votes of {votes:?}")
+            }
             Role::Candidate { votes, .. } => {
                 let voters = self.membership.active_members.voters.len(self.config.nodes);
                 let missing = majority_size(voters).saturating_sub(votes.len());
@@ -257,7 +354,10 @@ impl<M: StateMachine> Process for Raft<M> {
                 if behind.is_empty() || commit == last {
                     format!("leads {term}, all {commit} entries committed")
                 } else {
-                    format!("leads {term}, {commit} of {last} entries committed, and waits for {behind:?}")
+                    format!(
+                        "leads {term}, {commit} of {last} entries committed, and waits for \
+                         {behind:?}"
+                    )
                 }
             }
         })
@@ -265,7 +365,8 @@ impl<M: StateMachine> Process for Raft<M> {
 }
 
 impl<M: StateMachine> Raft<M> {
-    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all nodes.
+    /// Starts a node. `machine` is the state before the first log entry, and must be equal on all
+    /// nodes.
     pub fn start_with_machine(
         config: &RaftConfig,
         machine: M,
@@ -298,7 +399,10 @@ impl<M: StateMachine> Raft<M> {
         ctx.observe(LogEvent::Recovered);
         // A node without its old records could vote twice in a term (dissertation §3.8).
         let lost_disk = boot.kind == BootKind::Replacement && !config.bugs.has_bug(Bug::Amnesia);
-        let Some(commit_index) = node.recover(boot.take(JournalId::default())).filter(|_| !lost_disk) else {
+        let Some(commit_index) = node
+            .recover(boot.take(JournalId::default()))
+            .filter(|_| !lost_disk)
+        else {
             node.stop_node(ctx);
             return node;
         };
@@ -322,7 +426,8 @@ impl<M: StateMachine> Raft<M> {
         &self.machine
     }
 
-    /// Only the log may change the replicated state. The caller may change other parts of the machine.
+    /// Only the log may change the replicated state. The caller may change other parts of the
+    /// machine.
     pub fn machine_mut(&mut self) -> &mut M {
         &mut self.machine
     }
@@ -336,30 +441,56 @@ impl<M: StateMachine> Raft<M> {
     fn reject_old_leader(&mut self, from: NodeId, prev_index: LogIndex, ctx: &mut Context<Self>) {
         if !self.has_bug(Bug::DropsLowerTerms) {
             let result = self.create_conflict_result(prev_index);
-            ctx.send(from, Message::Appended { term: self.term, round: 0, result });
+            ctx.send(
+                from,
+                Message::Appended {
+                    term: self.term,
+                    round: 0,
+                    result,
+                },
+            );
         }
     }
 
-    /// Returns the commit index. Returns `None` if the disk may have lost a vote or an acknowledged entry.
+    /// Returns the commit index. Returns `None` if the disk may have lost a vote or an acknowledged
+    /// entry.
     fn recover(&mut self, records: Vec<Result<RecordOf<M>, Damaged>>) -> Option<LogIndex> {
         let mut commit_index = LogIndex(0);
         for record in records {
             match record {
-                Ok(DiskRecord::Vote { term, voted_for }) => (self.term, self.voted_for) = (term, voted_for),
+                Ok(DiskRecord::Vote { term, voted_for }) => {
+                    (self.term, self.voted_for) = (term, voted_for)
+                }
                 Ok(DiskRecord::Snapshot { snapshot, base }) => {
                     let end = (snapshot.covers.last_index, snapshot.covers.last_term);
-                    let base = if self.has_bug(Bug::JoinsTailToSnapshot) { end } else { base };
-                    self.log = Log { base, ..Log::default() };
+                    let base = if self.has_bug(Bug::JoinsTailToSnapshot) {
+                        end
+                    } else {
+                        base
+                    };
+                    self.log = Log {
+                        base,
+                        ..Log::default()
+                    };
                     commit_index = snapshot.covers.last_index;
                     self.restore_snapshot(snapshot);
                 }
-                Ok(DiskRecord::Entries { first, entries, commit }) => {
+                Ok(DiskRecord::Entries {
+                    first,
+                    entries,
+                    commit,
+                }) => {
                     let start = self.log.base.0.next();
-                    let first = if self.has_bug(Bug::JoinsTailToSnapshot) { first.max(start) } else { first };
+                    let first = if self.has_bug(Bug::JoinsTailToSnapshot) {
+                        first.max(start)
+                    } else {
+                        first
+                    };
                     if first >= start && first <= self.log.last_index().next() {
                         self.log.replace_entries_from(first, entries.as_slice());
                         self.membership.roll_back_configurations(first);
-                        self.membership.add_configurations(first, entries.as_slice());
+                        self.membership
+                            .add_configurations(first, entries.as_slice());
                         commit_index = commit_index.max(commit);
                     } else if !self.has_bug(Bug::IgnoresDamage) {
                         return None;
@@ -376,22 +507,37 @@ impl<M: StateMachine> Raft<M> {
 
     fn stop_node(&mut self, ctx: &mut Context<Self>) {
         (self.role, self.leader) = (Role::Stopped, None);
-        let timers = [Timer::Election, Timer::Heartbeat, Timer::Quorum, Timer::Transfer];
+        let timers = [
+            Timer::Election,
+            Timer::Heartbeat,
+            Timer::Quorum,
+            Timer::Transfer,
+        ];
         timers.into_iter().for_each(|timer| ctx.cancel_timer(timer));
-        ctx.observe(LogEvent::Role { role: monitor::Role::Stopped, term: self.term.0 });
+        ctx.observe(LogEvent::Role {
+            role: monitor::Role::Stopped,
+            term: self.term.0,
+        });
     }
 
     #[inline]
     pub(super) fn peers(&self) -> impl Iterator<Item = NodeId> + use<M> {
         let id = self.id;
-        self.replication_targets().iter(self.config.nodes).filter(move |node| *node != id)
+        self.replication_targets()
+            .iter(self.config.nodes)
+            .filter(move |node| *node != id)
     }
 
     /// A new voter receives the log before it becomes a member.
     #[inline]
     pub(super) fn replication_targets(&self) -> NodeSet {
         let members = self.membership.all_members;
-        let Role::Leader(leader) = &self.role else { return members };
-        leader.change.catching_up.map_or(members, |catch_up| members.with_node(catch_up.node))
+        let Role::Leader(leader) = &self.role else {
+            return members;
+        };
+        leader
+            .change
+            .catching_up
+            .map_or(members, |catch_up| members.with_node(catch_up.node))
     }
 }

@@ -53,7 +53,12 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     }
     problems.extend(around.check_recovery_time(config.election_timeout_max * 4));
     let timeout = ("election_timeout_min", config.election_timeout_min);
-    problems.extend(check_run_duration(settings, around.duration, timeout, "no leader can be elected"));
+    problems.extend(check_run_duration(
+        settings,
+        around.duration,
+        timeout,
+        "no leader can be elected",
+    ));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
 }
@@ -61,16 +66,35 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
     let has_leases = config.reads == ReadMode::Lease;
     let lease_bugs = [Bug::LeaseIgnoresDrift, Bug::LeaseThroughTransfer];
-    effects.require(has_leases, "leases need `reads = \"lease\"`", ["drift_bound"]);
+    effects.require(
+        has_leases,
+        "leases need `reads = \"lease\"`",
+        ["drift_bound"],
+    );
     effects.require(has_leases, "leases need `reads = \"lease\"`", lease_bugs);
     effects.require(!has_leases, "leases always turn it on", ["check_quorum"]);
-    effects.require(config.check_quorum, "it needs `check_quorum` or leases", [Bug::LeaseWithoutQuorum]);
-    effects.require(config.pre_vote, "it needs `pre_vote`", [Bug::KeepsLeaderAsPreCandidate]);
-    effects.require_command(&["transfer", "remove", "replace", "members"], [Bug::LeaseThroughTransfer]);
+    effects.require(
+        config.check_quorum,
+        "it needs `check_quorum` or leases",
+        [Bug::LeaseWithoutQuorum],
+    );
+    effects.require(
+        config.pre_vote,
+        "it needs `pre_vote`",
+        [Bug::KeepsLeaderAsPreCandidate],
+    );
+    effects.require_command(
+        &["transfer", "remove", "replace", "members"],
+        [Bug::LeaseThroughTransfer],
+    );
 
     let confirms_reads = !matches!(config.reads, ReadMode::Log | ReadMode::Stale);
     let unconfirmed = "with these `reads`, no leader confirms a read";
-    effects.require(confirms_reads, unconfirmed, [Bug::ReadsUnconfirmed, Bug::ReadsBeforeNoop]);
+    effects.require(
+        confirms_reads,
+        unconfirmed,
+        [Bug::ReadsUnconfirmed, Bug::ReadsBeforeNoop],
+    );
     effects.require_reads([Bug::ReadsUnconfirmed, Bug::ReadsBeforeNoop]);
     effects.require(
         config.reads == ReadMode::Follower,
@@ -78,9 +102,16 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
         [Bug::ReusesQuestions],
     );
     let any_node_reads = matches!(config.reads, ReadMode::Follower | ReadMode::Stale);
-    effects.require_choice_of_node(any_node_reads, "only the leader serves requests: change `reads`");
+    effects.require_choice_of_node(
+        any_node_reads,
+        "only the leader serves requests: change `reads`",
+    );
 
-    let joint_bugs = [Bug::JointCountsUnion, Bug::SnapshotForgetsJoint, Bug::LeavesJointRepeatedly];
+    let joint_bugs = [
+        Bug::JointCountsUnion,
+        Bug::SnapshotForgetsJoint,
+        Bug::LeavesJointRepeatedly,
+    ];
     let change_bugs = [
         Bug::ChangesBeforeNoop,
         Bug::ChangesWhileChanging,
@@ -89,14 +120,30 @@ fn declare_effects(config: &RaftConfig, effects: &mut Effects<'_>) {
         Bug::LearnerRefusesVote,
     ];
     effects.require_member_change(RaftAdmin::COMMANDS, ["membership", "activation"]);
-    effects.require_member_change(RaftAdmin::COMMANDS, change_bugs.into_iter().chain(joint_bugs));
+    effects.require_member_change(
+        RaftAdmin::COMMANDS,
+        change_bugs.into_iter().chain(joint_bugs),
+    );
     let is_joint = config.change == MembershipChangeMethod::Joint;
     effects.require(is_joint, "it needs `membership = \"joint\"`", joint_bugs);
 
     let has_random_timeouts = config.election_timeout_min < config.election_timeout_max;
-    effects.require(has_random_timeouts, "the election timeouts are already equal", [Bug::FixedTimeout]);
-    let replication_keys = ["max_entries", "max_in_flight", "snapshot_chunk", "parallel_vote"];
-    effects.require(config.nodes > 1, "a single node sends no messages", replication_keys);
+    effects.require(
+        has_random_timeouts,
+        "the election timeouts are already equal",
+        [Bug::FixedTimeout],
+    );
+    let replication_keys = [
+        "max_entries",
+        "max_in_flight",
+        "snapshot_chunk",
+        "parallel_vote",
+    ];
+    effects.require(
+        config.nodes > 1,
+        "a single node sends no messages",
+        replication_keys,
+    );
 
     effects.require_crash_after_omitted_write([Bug::VoteNotPersisted, Bug::TermNotPersisted]);
     effects.require_crash([Bug::JoinsTailToSnapshot, Bug::SkipsApplyingAtRestart]);
@@ -111,18 +158,26 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         |settings: &Settings| RaftConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
     let config = read_config(&scenario.protocol_settings);
     assert_eq!(config.problems(), [], "a validated scenario");
-    let service = KvService { any_node_reads: matches!(config.reads, ReadMode::Follower | ReadMode::Stale) };
+    let service = KvService {
+        any_node_reads: matches!(config.reads, ReadMode::Follower | ReadMode::Stale),
+    };
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(settings);
         let timeouts = (config.election_timeout_min, config.election_timeout_max);
         let max_heartbeat_delay = config.election_timeout_min - config.heartbeat_interval;
-        let (latency, vote) =
-            (scenario.network.tail_latency(), scenario.estimate_vote_time(max_heartbeat_delay));
+        let (latency, vote) = (
+            scenario.network.tail_latency(),
+            scenario.estimate_vote_time(max_heartbeat_delay),
+        );
         estimate_election_time(10, scenario.nodes, timeouts, latency, vote)
     });
     Simulation::<Raft, _, _>::new(config)
         .with_node_settings(scenario, read_config)
-        .with_clients(ServiceClient::all(service, &scenario.clients, scenario.nodes))
+        .with_clients(ServiceClient::all(
+            service,
+            &scenario.clients,
+            scenario.nodes,
+        ))
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(RaftAdmin::parse)
         .with_surviving_writes(list_surviving_writes)

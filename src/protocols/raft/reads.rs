@@ -1,10 +1,12 @@
 //! Read requests that do not use the log (dissertation §6.4).
 //!
-//! **ReadIndex.** The leader records its commit index, and answers the read after a majority has responded. A
-//! new leader first commits an entry of its own term, because its commit index may be stale.
+//! **ReadIndex.** The leader records its commit index, and answers the read after a majority has
+//! responded. A new leader first commits an entry of its own term, because its commit index may be
+//! stale.
 //!
-//! **Leases (§6.4.1).** After a response to a heartbeat, a follower rejects vote requests until the minimum
-//! election timeout has passed. During the lease, the leader answers reads without messages to other nodes.
+//! **Leases (§6.4.1).** After a response to a heartbeat, a follower rejects vote requests until the
+//! minimum election timeout has passed. During the lease, the leader answers reads without messages
+//! to other nodes.
 //!
 //! **Stale reads** are not linearizable. In etcd, a stale read is called serializable.
 
@@ -32,7 +34,8 @@ pub(super) struct PendingReads {
     read_round: u64,
     /// The commit index at the time when the leader started to confirm the current reads.
     read_index: LogIndex,
-    /// For leases: number and start time of each round that no majority has confirmed, oldest first.
+    /// For leases: number and start time of each round that no majority has confirmed, oldest
+    /// first.
     unconfirmed_rounds: VecDeque<(u64, SimTime)>,
     confirmed_at: Option<SimTime>,
     /// A leadership transfer ends the lease for the rest of the term.
@@ -41,7 +44,8 @@ pub(super) struct PendingReads {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ForwardedReads {
-    /// The upper half of each request ID is the node's incarnation, so no ID is reused after a crash.
+    /// The upper half of each request ID is the node's incarnation, so no ID is reused after a
+    /// crash.
     pub(super) last_id: u64,
     /// Reads that wait for the leader's commit index, with the ID of the request to the leader.
     requested_reads: Vec<(u64, Read)>,
@@ -55,14 +59,24 @@ impl<M: StateMachine> Raft<M> {
         match (&self.role, self.config.reads) {
             (Role::Stopped, _) => {}
             (_, ReadMode::Stale) if is_member => read.send_value(&self.machine, ctx),
-            (Role::Leader(_), mode) if mode != ReadMode::Stale => self.serve_read_as_leader(read, ctx),
+            (Role::Leader(_), mode) if mode != ReadMode::Stale => {
+                self.serve_read_as_leader(read, ctx)
+            }
             (_, ReadMode::Follower) => self.request_read_index(read, ctx),
-            _ => ctx.reply(read.client, read.id, LogResponse::NotLeader { leader: self.leader }),
+            _ => ctx.reply(
+                read.client,
+                read.id,
+                LogResponse::NotLeader {
+                    leader: self.leader,
+                },
+            ),
         }
     }
 
     fn serve_read_as_leader(&mut self, read: Read, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &self.role else { return };
+        let Role::Leader(leader) = &self.role else {
+            return;
+        };
         let skips_round =
             self.has_bug(Bug::ReadsUnconfirmed) || self.has_valid_lease(&leader.reads, ctx.now());
         if skips_round && self.commit_index >= leader.noop_index {
@@ -77,20 +91,30 @@ impl<M: StateMachine> Raft<M> {
         if self.config.reads != ReadMode::Lease || is_revoked {
             return false;
         }
-        let drift_bound = if self.has_bug(Bug::LeaseIgnoresDrift) { 0 } else { self.config.drift_bound_ppm };
+        let drift_bound = if self.has_bug(Bug::LeaseIgnoresDrift) {
+            0
+        } else {
+            self.config.drift_bound_ppm
+        };
         let duration = calculate_lease_duration(self.config.election_timeout_min, drift_bound);
-        reads.confirmed_at.is_some_and(|at| now.since(at) < duration)
+        reads
+            .confirmed_at
+            .is_some_and(|at| now.since(at) < duration)
     }
 
     pub(super) fn queue_read(&mut self, reader: ReadRequester, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         leader.reads.queued_reads.push(reader);
         self.confirm_queued_reads(ctx);
     }
 
     pub(super) fn confirm_queued_reads(&mut self, ctx: &mut Context<Self>) {
         let skips_noop = self.has_bug(Bug::ReadsBeforeNoop);
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let reads = &mut leader.reads;
         let knows_commit = self.commit_index >= leader.noop_index || skips_noop;
         if reads.queued_reads.is_empty() || !reads.reads_in_round.is_empty() || !knows_commit {
@@ -99,23 +123,36 @@ impl<M: StateMachine> Raft<M> {
         (reads.read_round, reads.read_index) = (reads.latest_round + 1, self.commit_index);
         std::mem::swap(&mut reads.queued_reads, &mut reads.reads_in_round);
         self.start_confirmation_round(ctx);
-        self.peers().for_each(|peer| self.send_append_entries(peer, ctx));
+        self.peers()
+            .for_each(|peer| self.send_append_entries(peer, ctx));
         self.answer_confirmed_reads(ctx);
     }
 
     pub(super) fn start_confirmation_round(&mut self, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         leader.reads.latest_round += 1;
         let round = leader.reads.latest_round;
         leader.progress[self.id.index()].round = round;
         if self.config.reads == ReadMode::Lease {
-            leader.reads.unconfirmed_rounds.push_back((round, ctx.now()));
+            leader
+                .reads
+                .unconfirmed_rounds
+                .push_back((round, ctx.now()));
         }
     }
 
     pub(super) fn answer_confirmed_reads(&mut self, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        let LeaderState { progress, reads, scratch, .. } = &mut **leader;
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        let LeaderState {
+            progress,
+            reads,
+            scratch,
+            ..
+        } = &mut **leader;
         let members = self.membership.active_members;
         let round = |node: NodeId| progress[node.index()].round;
         let confirmed = members.find_quorum_value(self.config.nodes, scratch, round);
@@ -127,12 +164,22 @@ impl<M: StateMachine> Raft<M> {
         }
         if reads.read_round <= confirmed {
             let (term, index) = (self.term, reads.read_index);
-            assert!(self.last_applied >= index, "a leader applies the read index before it answers");
+            assert!(
+                self.last_applied >= index,
+                "a leader applies the read index before it answers"
+            );
             for reader in reads.reads_in_round.drain(..) {
                 match reader {
                     ReadRequester::Client(read) => read.send_value(&self.machine, ctx),
                     ReadRequester::Follower { node, question } => {
-                        ctx.send(node, Message::ReadIndexIs { term, question, index });
+                        ctx.send(
+                            node,
+                            Message::ReadIndexIs {
+                                term,
+                                question,
+                                index,
+                            },
+                        );
                     }
                 }
             }
@@ -142,24 +189,43 @@ impl<M: StateMachine> Raft<M> {
 
     fn request_read_index(&mut self, read: Read, ctx: &mut Context<Self>) {
         let Some(leader) = self.leader else {
-            return ctx.reply(read.client, read.id, LogResponse::NotLeader { leader: None });
+            return ctx.reply(
+                read.client,
+                read.id,
+                LogResponse::NotLeader { leader: None },
+            );
         };
         let question = if self.has_bug(Bug::ReusesQuestions) {
             u64::from(read.client.0)
         } else {
             // A client that repeats a read no longer waits for the response to its earlier request.
             let lane = |read: &Read| (read.client, read.id.lane());
-            self.forwarded_reads.requested_reads.retain(|(_, earlier)| lane(earlier) != lane(&read));
+            self.forwarded_reads
+                .requested_reads
+                .retain(|(_, earlier)| lane(earlier) != lane(&read));
             self.forwarded_reads.last_id += 1;
             self.forwarded_reads.last_id
         };
         self.forwarded_reads.requested_reads.push((question, read));
-        ctx.send(leader, Message::ReadIndex { term: self.term, question });
+        ctx.send(
+            leader,
+            Message::ReadIndex {
+                term: self.term,
+                question,
+            },
+        );
     }
 
-    pub(super) fn on_read_index_response(&mut self, question: u64, index: LogIndex, ctx: &mut Context<Self>) {
+    pub(super) fn on_read_index_response(
+        &mut self,
+        question: u64,
+        index: LogIndex,
+        ctx: &mut Context<Self>,
+    ) {
         let requested = &mut self.forwarded_reads.requested_reads;
-        let Some(position) = requested.iter().position(|(id, _)| *id == question) else { return };
+        let Some(position) = requested.iter().position(|(id, _)| *id == question) else {
+            return;
+        };
         let (_, read) = requested.swap_remove(position);
         self.forwarded_reads.confirmed_reads.push((index, read));
         self.answer_forwarded_reads(ctx);
@@ -168,7 +234,11 @@ impl<M: StateMachine> Raft<M> {
     #[inline]
     pub(super) fn answer_forwarded_reads(&mut self, ctx: &mut Context<Self>) {
         let is_ready = |(index, _): &mut (LogIndex, Read)| *index <= self.last_applied;
-        for (_, read) in self.forwarded_reads.confirmed_reads.extract_if(.., is_ready) {
+        for (_, read) in self
+            .forwarded_reads
+            .confirmed_reads
+            .extract_if(.., is_ready)
+        {
             read.send_value(&self.machine, ctx);
         }
     }
@@ -176,7 +246,13 @@ impl<M: StateMachine> Raft<M> {
     /// An unavailable old leader would never answer the forwarded reads.
     pub(super) fn redirect_forwarded_reads(&mut self, ctx: &mut Context<Self>) {
         for (_, read) in self.forwarded_reads.requested_reads.drain(..) {
-            ctx.reply(read.client, read.id, LogResponse::NotLeader { leader: self.leader });
+            ctx.reply(
+                read.client,
+                read.id,
+                LogResponse::NotLeader {
+                    leader: self.leader,
+                },
+            );
         }
     }
 }

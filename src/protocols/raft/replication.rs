@@ -1,21 +1,24 @@
-//! Log replication: the leader proposes and commits entries, and all nodes apply the entries (Raft §5.3).
+//! Log replication: the leader proposes and commits entries, and all nodes apply the entries (Raft
+//! §5.3).
 //!
 //! 1. The leader appends a command to its log and sends the entry to the followers (`propose`).
 //! 2. Each follower stores the entry (`on_append_entries`), and responds when the entry is durable.
-//! 3. The leader commits the entry when a majority has a durable copy (`advance_commit_index`). The leader's
-//!    own copy counts after its disk write (`on_entries_durable`).
+//! 3. The leader commits the entry when a majority has a durable copy (`advance_commit_index`). The
+//!    leader's own copy counts after its disk write (`on_entries_durable`).
 //! 4. The leader applies the entry and responds to the client (`commit_entries_up_to`).
-//! 5. The next `AppendEntries` tells the followers the commit index, and the followers apply the entry.
+//! 5. The next `AppendEntries` tells the followers the commit index, and the followers apply the
+//!    entry.
 //!
-//! **Pipelining.** The leader sends a window of entries to each follower without waiting for responses. Each
-//! response that confirms new entries enlarges the window. A conflict resets the window to one message,
-//! because a full window of retries could cause further conflicts.
+//! **Pipelining.** The leader sends a window of entries to each follower without waiting for
+//! responses. Each response that confirms new entries enlarges the window. A conflict resets the
+//! window to one message, because a full window of retries could cause further conflicts.
 
 use std::collections::VecDeque;
 
 use super::{
-    AppendResult, Bug, Command, DiskRecord, Entries, Entry, LogIndex, MembershipChange, Message, MessageOf,
-    PendingReads, Raft, RaftConfig, ReadMode, ReadRequester, Role, SnapshotMetadata, Term, Timer,
+    AppendResult, Bug, Command, DiskRecord, Entries, Entry, LogIndex, MembershipChange, Message,
+    MessageOf, PendingReads, Raft, RaftConfig, ReadMode, ReadRequester, Role, SnapshotMetadata,
+    Term, Timer,
 };
 use crate::base::{NodeId, SimDuration, Ticket};
 use crate::monitor::LogEvent;
@@ -71,7 +74,10 @@ impl<M> FollowerProgress<M> {
 
     #[inline]
     fn count_unacknowledged_entries(&self) -> u64 {
-        assert!(self.match_index < self.next_index, "match_index < next_index");
+        assert!(
+            self.match_index < self.next_index,
+            "match_index < next_index"
+        );
         self.next_index.0 - self.match_index.next().0
     }
 }
@@ -100,12 +106,18 @@ impl<M: StateMachine> LeaderState<M> {
 
     pub(super) fn redirect_clients(self, leader: Option<NodeId>, ctx: &mut Context<Raft<M>>) {
         let writes = self.proposals.into_iter().map(|(_, requester)| requester);
-        let readers = self.reads.reads_in_round.into_iter().chain(self.reads.queued_reads);
+        let readers = self
+            .reads
+            .reads_in_round
+            .into_iter()
+            .chain(self.reads.queued_reads);
         let reads = readers.filter_map(|reader| match reader {
             ReadRequester::Client(read) => Some((read.client, read.id)),
             ReadRequester::Follower { .. } => None,
         });
-        writes.chain(reads).for_each(|(client, id)| ctx.reply(client, id, LogResponse::NotLeader { leader }));
+        writes
+            .chain(reads)
+            .for_each(|(client, id)| ctx.reply(client, id, LogResponse::NotLeader { leader }));
     }
 }
 
@@ -117,13 +129,23 @@ impl<M: StateMachine> Raft<M> {
         from: Option<RequestOrigin>,
         ctx: &mut Context<Self>,
     ) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        let entry = Entry { term: self.term, command };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+        let entry = Entry {
+            term: self.term,
+            command,
+        };
         self.log.entries.push(entry.clone());
         let index = self.log.last_index();
-        self.membership.add_configurations(index, std::slice::from_ref(&entry));
+        self.membership
+            .add_configurations(index, std::slice::from_ref(&entry));
         let entries = Entries::One(entry);
-        let ticket = ctx.write(DiskRecord::Entries { first: index, entries, commit: self.commit_index });
+        let ticket = ctx.write(DiskRecord::Entries {
+            first: index,
+            entries,
+            commit: self.commit_index,
+        });
         leader.writes.push_back((ticket, index));
         self.unsynced_write = Some(ticket);
         if self.config.bugs.has_bug(Bug::CountsWritesEarly) {
@@ -131,7 +153,8 @@ impl<M: StateMachine> Raft<M> {
         }
         leader.proposals.extend(from.map(|client| (index, client)));
         self.emit_appended_events(index, self.commit_index, ctx);
-        self.peers().for_each(|peer| self.send_entries_within_window(peer, ctx));
+        self.peers()
+            .for_each(|peer| self.send_entries_within_window(peer, ctx));
     }
 
     #[inline(always)]
@@ -145,7 +168,8 @@ impl<M: StateMachine> Raft<M> {
         {
             let needs_snapshot = progress.next_index <= self.log.base.0;
             self.send_append_entries(peer, ctx);
-            // The planted bug `SendsFromZero` does not advance `next_index`, so the loop would never end.
+            // The planted bug `SendsFromZero` does not advance `next_index`, so the loop would
+            // never end.
             if needs_snapshot && self.has_bug(Bug::SendsFromZero) {
                 return;
             }
@@ -153,22 +177,40 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn send_append_entries(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let round = leader.reads.latest_round;
         let progress = &mut leader.progress[peer.index()];
         let prev_index = LogIndex(progress.next_index.0 - 1);
         let sends_snapshot = matches!(progress.mode, LogTransferMode::Snapshot { .. });
-        let Some(prev_term) = self.log.term_at_index(prev_index).filter(|_| !sends_snapshot) else {
+        let Some(prev_term) = self
+            .log
+            .term_at_index(prev_index)
+            .filter(|_| !sends_snapshot)
+        else {
             return self.send_snapshot(peer, ctx);
         };
-        let room = progress.window.saturating_sub(progress.count_unacknowledged_entries());
+        let room = progress
+            .window
+            .saturating_sub(progress.count_unacknowledged_entries());
         let max = self.config.max_entries.min(room as usize);
         let entries = Entries::from(self.log.entries_from(progress.next_index, max));
         if matches!(progress.mode, LogTransferMode::Stream) {
             progress.next_index = progress.next_index.advance_by(entries.len());
         }
         let (term, commit) = (self.term, self.commit_index);
-        ctx.send(peer, Message::AppendEntries { term, prev_index, prev_term, entries, commit, round });
+        ctx.send(
+            peer,
+            Message::AppendEntries {
+                term,
+                prev_index,
+                prev_term,
+                entries,
+                commit,
+                round,
+            },
+        );
     }
 
     /// Heartbeats resend lost entries.
@@ -179,7 +221,9 @@ impl<M: StateMachine> Raft<M> {
             self.answer_confirmed_reads(ctx);
         }
         for peer in self.peers() {
-            let Role::Leader(leader) = &mut self.role else { return };
+            let Role::Leader(leader) = &mut self.role else {
+                return;
+            };
             let progress = &mut leader.progress[peer.index()];
             let missed = progress.missed_heartbeats.saturating_add(1);
             progress.missed_heartbeats = if progress.has_responded { 0 } else { missed };
@@ -192,10 +236,16 @@ impl<M: StateMachine> Raft<M> {
 
     #[inline(always)]
     pub(super) fn follow_leader(&mut self, leader: NodeId, ctx: &mut Context<Self>) {
-        assert!(self.leader.is_none_or(|known| known == leader), "a term has at most one leader (Raft §5.2)");
+        assert!(
+            self.leader.is_none_or(|known| known == leader),
+            "a term has at most one leader (Raft §5.2)"
+        );
         if self.leader != Some(leader) || !matches!(self.role, Role::Follower) {
             self.become_follower(Some(leader), ctx);
-            ctx.observe(LogEvent::Follows { leader, term: self.term.0 });
+            ctx.observe(LogEvent::Follows {
+                leader,
+                term: self.term.0,
+            });
         }
         if self.config.check_quorum || self.config.pre_vote {
             self.leader_contact = Some(ctx.now());
@@ -220,7 +270,8 @@ impl<M: StateMachine> Raft<M> {
         if self.log.term_at_index(prev_index) != Some(prev_term) {
             return self.create_conflict_result(prev_index);
         }
-        // Only a conflicting entry truncates the log. A delayed message must not remove newer entries.
+        // Only a conflicting entry truncates the log. A delayed message must not remove newer
+        // entries.
         let (first, sent) = (prev_index.next(), entries.as_slice());
         let stored = if sent.is_empty() || self.has_bug(Bug::TruncatesAlways) {
             0
@@ -230,18 +281,32 @@ impl<M: StateMachine> Raft<M> {
         };
         // After the index `matched`, the log of the follower may differ from the log of the leader.
         let matched = prev_index.advance_by(sent.len());
-        let commit = if self.has_bug(Bug::CommitsUnverified) { commit } else { commit.min(matched) };
+        let commit = if self.has_bug(Bug::CommitsUnverified) {
+            commit
+        } else {
+            commit.min(matched)
+        };
         if stored < sent.len() {
             let (first, entries) = (first.advance_by(stored), entries.skip(stored));
-            let moment = if first <= self.log.last_index() { &moments::TRUNCATED } else { &moments::STORED };
+            let moment = if first <= self.log.last_index() {
+                &moments::TRUNCATED
+            } else {
+                &moments::STORED
+            };
             self.log.replace_entries_from(first, entries.as_slice());
             if !self.has_bug(Bug::KeepsTruncatedMembers) {
                 self.membership.roll_back_configurations(first);
             }
-            self.membership.add_configurations(first, entries.as_slice());
-            // With `activation = "apply"`, a restarted node finds its members with the stored commit index.
+            self.membership
+                .add_configurations(first, entries.as_slice());
+            // With `activation = "apply"`, a restarted node finds its members with the stored
+            // commit index.
             let known_commit = commit.max(self.commit_index);
-            let record = DiskRecord::Entries { first, entries, commit: known_commit };
+            let record = DiskRecord::Entries {
+                first,
+                entries,
+                commit: known_commit,
+            };
             self.unsynced_write = Some(ctx.persist(record));
             self.emit_appended_events(first, known_commit, ctx);
             ctx.report_moment(moment, self.leader);
@@ -249,7 +314,10 @@ impl<M: StateMachine> Raft<M> {
                 ctx.report_moment(&moments::RECONFIGURED, self.leader);
             }
         }
-        assert!(matched <= self.log.last_index(), "a follower acknowledges only entries that it stores");
+        assert!(
+            matched <= self.log.last_index(),
+            "a follower acknowledges only entries that it stores"
+        );
         let commit = commit.min(self.log.last_index());
         if commit > self.commit_index {
             self.commit_entries_up_to(commit, ctx);
@@ -257,10 +325,15 @@ impl<M: StateMachine> Raft<M> {
         AppendResult::Matched(matched)
     }
 
-    /// A follower reports the start of the conflicting term, which the leader then skips (Raft §5.3).
+    /// A follower reports the start of the conflicting term, which the leader then skips (Raft
+    /// §5.3).
     pub(super) fn create_conflict_result(&self, prev_index: LogIndex) -> AppendResult {
         let term = self.log.term_at_index(prev_index);
-        AppendResult::Conflict { prev_index, term, first: self.log.first_index_with_same_term(prev_index) }
+        AppendResult::Conflict {
+            prev_index,
+            term,
+            first: self.log.first_index_with_same_term(prev_index),
+        }
     }
 
     #[inline(always)]
@@ -270,8 +343,12 @@ impl<M: StateMachine> Raft<M> {
         response: &MessageOf<M>,
         ctx: &mut Context<Self>,
     ) {
-        let Message::Appended { round, result, .. } = *response else { return };
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Message::Appended { round, result, .. } = *response else {
+            return;
+        };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let progress = &mut leader.progress[from.index()];
         progress.has_responded = true;
         if round > progress.round {
@@ -283,15 +360,26 @@ impl<M: StateMachine> Raft<M> {
                 self.on_log_match(from, index, ctx);
                 self.resign_if_removed(from, response, ctx);
             }
-            AppendResult::Conflict { prev_index, term, first } => {
+            AppendResult::Conflict {
+                prev_index,
+                term,
+                first,
+            } => {
                 let last_of_term = term.and_then(|term| self.log.last_index_of_term(term));
-                self.on_log_conflict(from, prev_index, last_of_term.map_or(first, LogIndex::next), ctx);
+                self.on_log_conflict(
+                    from,
+                    prev_index,
+                    last_of_term.map_or(first, LogIndex::next),
+                    ctx,
+                );
             }
         }
     }
 
     fn on_log_match(&mut self, from: NodeId, index: LogIndex, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let progress = &mut leader.progress[from.index()];
         match &progress.mode {
             // An old response must not end the probe or the snapshot transfer.
@@ -302,22 +390,37 @@ impl<M: StateMachine> Raft<M> {
         progress.next_index = progress.next_index.max(index.next());
         if index > progress.match_index {
             progress.match_index = index;
-            progress.window = (progress.window + self.config.window_growth()).min(self.config.max_in_flight);
+            progress.window =
+                (progress.window + self.config.window_growth()).min(self.config.max_in_flight);
             if index > self.commit_index {
                 self.advance_commit_index(ctx);
             }
         }
         self.send_entries_within_window(from, ctx);
-        let Role::Leader(leader) = &self.role else { return };
+        let Role::Leader(leader) = &self.role else {
+            return;
+        };
         if leader.successor == Some(from) {
             self.continue_leadership_transfer(ctx);
-        } else if leader.change.catching_up.is_some_and(|catch_up| catch_up.node == from) {
+        } else if leader
+            .change
+            .catching_up
+            .is_some_and(|catch_up| catch_up.node == from)
+        {
             self.on_catch_up_progress(ctx);
         }
     }
 
-    fn on_log_conflict(&mut self, from: NodeId, prev: LogIndex, next: LogIndex, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+    fn on_log_conflict(
+        &mut self,
+        from: NodeId,
+        prev: LogIndex,
+        next: LogIndex,
+        ctx: &mut Context<Self>,
+    ) {
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let progress = &mut leader.progress[from.index()];
         let is_resolved = prev <= progress.match_index || prev >= progress.next_index;
         if is_resolved || matches!(progress.mode, LogTransferMode::Snapshot { .. }) {
@@ -330,7 +433,9 @@ impl<M: StateMachine> Raft<M> {
     }
 
     pub(super) fn on_entries_durable(&mut self, write: Ticket, ctx: &mut Context<Self>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         if let Some(&(_, index)) = leader.writes.front().filter(|(ticket, _)| *ticket == write) {
             leader.writes.pop_front();
             leader.progress[self.id.index()].match_index = index;
@@ -338,27 +443,40 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// A later leader can replace entries of earlier terms, even if a majority has them (Raft §5.4.2).
+    /// A later leader can replace entries of earlier terms, even if a majority has them (Raft
+    /// §5.4.2).
     fn advance_commit_index(&mut self, ctx: &mut Context<Self>) {
         let (mut members, next) = (self.membership.active_members, self.commit_index.next());
         if self.has_bug(Bug::JointCountsUnion) && members.is_joint() {
             members = Configuration::with_voters(members.voters.union(members.outgoing));
         }
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         let is_first = self.commit_index < leader.noop_index;
-        let LeaderState { progress, scratch, .. } = &mut **leader;
+        let LeaderState {
+            progress, scratch, ..
+        } = &mut **leader;
         let match_index = |node: NodeId| progress[node.index()].match_index.0;
         // Most responses commit no entry, so the leader first checks only the next entry.
         if !members.has_quorum(self.config.nodes, |node| match_index(node) >= next.0) {
             return;
         }
         let index = LogIndex(members.find_quorum_value(self.config.nodes, scratch, match_index));
-        let is_own = self.log.term_at_index(index) == Some(self.term) || self.has_bug(Bug::CommitsOldTerms);
+        let is_own =
+            self.log.term_at_index(index) == Some(self.term) || self.has_bug(Bug::CommitsOldTerms);
         if index <= self.commit_index || !is_own {
             return;
         }
-        let moment = if is_first { &moments::FIRST_COMMIT } else { &moments::COMMITTED };
-        ctx.observe(LogEvent::Committed { index: index.0, term: self.term.0 });
+        let moment = if is_first {
+            &moments::FIRST_COMMIT
+        } else {
+            &moments::COMMITTED
+        };
+        ctx.observe(LogEvent::Committed {
+            index: index.0,
+            term: self.term.0,
+        });
         self.commit_entries_up_to(index, ctx);
         self.continue_membership_change(ctx);
         self.confirm_queued_reads(ctx);
@@ -370,16 +488,27 @@ impl<M: StateMachine> Raft<M> {
         self.commit_index = self.commit_index.max(index);
         while self.last_applied < self.commit_index {
             let next = self.last_applied.next();
-            let Some(entry) = self.log.entries_from(next, 1).first().cloned() else { break };
+            let Some(entry) = self.log.entries_from(next, 1).first().cloned() else {
+                break;
+            };
             self.last_applied = next;
             let response = self.apply(&entry, ctx);
             if ctx.has_monitors() {
                 let (index, term, digest) = (next.0, entry.term.0, entry.command.digest());
-                let state = state_digest(&self.machine, &self.membership.configuration_at_index(next).1);
-                ctx.observe(LogEvent::Applied { index, term, digest, state });
+                let state = state_digest(
+                    &self.machine,
+                    &self.membership.configuration_at_index(next).1,
+                );
+                ctx.observe(LogEvent::Applied {
+                    index,
+                    term,
+                    digest,
+                    state,
+                });
             }
             if let Role::Leader(leader) = &mut self.role
-                && let Some(&(_, (client, id))) = leader.proposals.front().filter(|(index, _)| *index == next)
+                && let Some(&(_, (client, id))) =
+                    leader.proposals.front().filter(|(index, _)| *index == next)
             {
                 leader.proposals.pop_front();
                 if let Some(response) = response {
@@ -394,27 +523,48 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    fn apply(&mut self, entry: &Entry<M::Command>, ctx: &Context<Self>) -> Option<LogResponse<M::Answer>> {
+    fn apply(
+        &mut self,
+        entry: &Entry<M::Command>,
+        ctx: &Context<Self>,
+    ) -> Option<LogResponse<M::Answer>> {
         let is_due = || ctx.now().since(self.session_expired_at) > SimDuration::from_secs(1);
         match entry.command {
             Command::Configure(_) => self.membership.activate_configuration(self.last_applied),
             Command::Kv(_) if self.has_bug(Bug::SessionsByClock) && is_due() => {
                 self.session_expired_at = ctx.now();
-                self.machine.sessions_mut().map(ClientSessions::end_least_recently_used_session);
+                self.machine
+                    .sessions_mut()
+                    .map(ClientSessions::end_least_recently_used_session);
             }
             _ => {}
         }
-        entry.command.apply(&mut self.machine, self.config.bugs.has_bug(Bug::RepeatsCommands))
+        entry.command.apply(
+            &mut self.machine,
+            self.config.bugs.has_bug(Bug::RepeatsCommands),
+        )
     }
 
     /// `commit` is the commit index when the node appends the entries.
-    pub(super) fn emit_appended_events(&self, first: LogIndex, commit: LogIndex, ctx: &mut Context<Self>) {
+    pub(super) fn emit_appended_events(
+        &self,
+        first: LogIndex,
+        commit: LogIndex,
+        ctx: &mut Context<Self>,
+    ) {
         let max = if ctx.has_monitors() { usize::MAX } else { 0 };
         for (i, entry) in self.log.entries_from(first, max).iter().enumerate() {
             let index = first.advance_by(i).0;
-            ctx.observe(LogEvent::Appended { index, term: entry.term.0, digest: entry.command.digest() });
+            ctx.observe(LogEvent::Appended {
+                index,
+                term: entry.term.0,
+                digest: entry.command.digest(),
+            });
             if entry.command.configured_members().is_some() {
-                ctx.observe(LogEvent::Configured { index, committed: commit.0 });
+                ctx.observe(LogEvent::Configured {
+                    index,
+                    committed: commit.0,
+                });
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Connects the shipped clients to the service, through front ends or through a router in each client.
+//! Connects the shipped clients to the service, through front ends or through a router in each
+//! client.
 
 use super::message::{Request, Response};
 use super::router::{Router, RouterOutput};
@@ -13,7 +14,11 @@ pub(super) struct RoutedService;
 
 impl<P: Process<Request = Request, Response = Response>> Service<P> for RoutedService {
     fn request(&self, session: u32, sequence: u32, operation: Operation) -> Request {
-        Request::Route(SessionOperation { session, sequence, operation })
+        Request::Route(SessionOperation {
+            session,
+            sequence,
+            operation,
+        })
     }
 
     fn can_any_node_serve(&self, _: Operation) -> bool {
@@ -21,12 +26,15 @@ impl<P: Process<Request = Request, Response = Response>> Service<P> for RoutedSe
     }
 
     fn reply(&self, response: Response) -> Reply {
-        let Response::Routed(reply) = response else { unreachable!("only routers respond to clients") };
+        let Response::Routed(reply) = response else {
+            unreachable!("only routers respond to clients")
+        };
         reply
     }
 }
 
-/// Without front ends, `client` sends all requests to node 0, which stands for the client's own router.
+/// Without front ends, `client` sends all requests to node 0, which stands for the client's own
+/// router.
 #[derive(Clone, Debug)]
 pub(super) struct ShardedClient {
     pub(super) client: ServiceClient<RoutedService>,
@@ -53,9 +61,23 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for ShardedCl
         self.run_client(ctx, Client::start);
     }
 
-    fn on_response(&mut self, from: NodeId, id: RequestId, response: Response, ctx: &mut ClientContext<P>) {
-        let Some(router) = &mut self.router else { return self.client.on_response(from, id, response, ctx) };
-        router.on_response(from, (ctx.id(), id), &response, ctx.now(), &mut ctx.random());
+    fn on_response(
+        &mut self,
+        from: NodeId,
+        id: RequestId,
+        response: Response,
+        ctx: &mut ClientContext<P>,
+    ) {
+        let Some(router) = &mut self.router else {
+            return self.client.on_response(from, id, response, ctx);
+        };
+        router.on_response(
+            from,
+            (ctx.id(), id),
+            &response,
+            ctx.now(),
+            &mut ctx.random(),
+        );
         if let Some(reply) = send_requests(router, id, ctx) {
             self.run_client(ctx, |client, ctx| {
                 client.on_response(OWN_ROUTER, id, Response::Routed(reply), ctx);
@@ -96,9 +118,12 @@ struct RoutingContext<'a, 'b, P: Process> {
 
 impl<P: Process<Request = Request>> ClientHost<P> for RoutingContext<'_, '_, P> {
     fn send(&mut self, _: NodeId, id: RequestId, request: Request) {
-        let Request::Route(operation) = request else { unreachable!("clients send only operations") };
+        let Request::Route(operation) = request else {
+            unreachable!("clients send only operations")
+        };
         let (client, now) = (self.outer.id(), self.outer.now());
-        self.router.on_operation((client, id), operation, now, &mut self.outer.random());
+        self.router
+            .on_operation((client, id), operation, now, &mut self.outer.random());
         let reply = send_requests(self.router, id, self.outer);
         assert!(reply.is_none(), "a router replies only after a response");
     }

@@ -1,10 +1,12 @@
-//! The scenario keys of the sharded service, their validation, the critical moments and the planted bugs.
+//! The scenario keys of the sharded service, their validation, the critical moments and the planted
+//! bugs.
 
 use super::GroupId;
 use crate::balancing::{BalancingPolicy, BalancingSettings};
 use crate::base::keys::VariedValue::{Count, Flag, With, Word};
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, choices, format_exact_duration, settings,
+    Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, choices, format_exact_duration,
+    settings,
 };
 use crate::base::{Latency, SimDuration};
 use crate::concat_slices;
@@ -24,20 +26,24 @@ const ROLES: &[Key] = &[
     Key::new(
         FRONT_ENDS,
         KeyKind::NodesOfOptionalRole,
-        "Number of front ends, which are the first nodes of the cluster. Front ends store nothing, and route \
-         requests to the servers. Without front ends, each client routes its own requests.",
+        "Number of front ends, which are the first nodes of the cluster. Front ends store \
+         nothing, and route requests to the servers. Without front ends, each client routes its \
+         own requests.",
     )
     .with_default("0"),
     Key::new(
         "server",
         KeyKind::NodesOfRole,
-        "Number of servers, which host the replicas of all groups. By default, all nodes except the front ends \
-         are servers.",
+        "Number of servers, which host the replicas of all groups. By default, all nodes except \
+         the front ends are servers.",
     ),
 ];
 
 const MAX_NODES: u32 = 1_000;
-const DELAY: KeyKind = KeyKind::Duration { min: SimDuration::ZERO, max: SimDuration::from_secs(3_600) };
+const DELAY: KeyKind = KeyKind::Duration {
+    min: SimDuration::ZERO,
+    max: SimDuration::from_secs(3_600),
+};
 
 settings! {
     /// The settings of one node.
@@ -47,71 +53,78 @@ settings! {
         pub(super) front_ends: u32 => settings.count(FRONT_ENDS).unwrap_or(0) as u32;
         /// Number of servers.
         pub(super) servers: u32 => nodes.saturating_sub(front_ends);
-        /// Protocol that replicates each group. With `primary-secondary`, writes need a majority
-        /// of the replicas in the in-sync set, and each replica has a supervisor on its server. ABD and single-decree Paxos have no log that could
-        /// order a move with the writes. The map always uses Raft. The value must be the same on all nodes.
+        /// Protocol that replicates each group. With `primary-secondary`, writes need a majority of
+        /// the replicas in the in-sync set, and each replica has a supervisor on its server. ABD
+        /// and single-decree Paxos have no log that could order a move with the writes. The map
+        /// always uses Raft. The value must be the same on all nodes.
         pub(super) group: GroupKind = "raft";
         /// Number of groups that can store shards. The value must be the same on all nodes.
         pub(super) groups: u32 = 3, KeyKind::count(1..=10_000, "groups");
-        /// Number of groups that store no shards until the admin command `add-group` adds them. The last
-        /// groups are the spare groups. The value must be the same on all nodes.
+        /// Number of groups that store no shards until the admin command `add-group` adds them. The
+        /// last groups are the spare groups. The value must be the same on all nodes.
         pub(super) spare_groups: u32 = 0, KeyKind::count(0..=9_999, "groups");
-        /// Number of servers that host only the spare groups, so that `add-group` adds these servers to the
-        /// service. The last servers are the spare servers. With 0, all groups share all servers.
+        /// Number of servers that host only the spare groups, so that `add-group` adds these
+        /// servers to the service. The last servers are the spare servers. With 0, all groups share
+        /// all servers.
         pub(super) spare_servers: u32 = 0, KeyKind::count(0..=999, "nodes");
-        /// Initial number of shards, by default one for each group that is not spare. If there are more shards
-        /// than keys, the last shards stay empty. The value must be the same on all nodes.
+        /// Initial number of shards, by default one for each group that is not spare. If there are
+        /// more shards than keys, the last shards stay empty. The value must be the same on all
+        /// nodes.
         pub(super) shards: u32 = groups.saturating_sub(spare_groups).max(1), KeyKind::count(1..=20_000, "shards");
-        /// Number of servers that host each group. The default is 3, or the number of servers if that is lower.
+        /// Number of servers that host each group. The default is 3, or the number of servers if
+        /// that is lower.
         pub(in crate::protocols) replicas: u32 = servers.saturating_sub(spare_servers).clamp(1, 3), KeyKind::count(1..=21, "replicas");
-        /// How shards are assigned to groups, and groups to servers. With `[topology]`, the replicas of a group
-        /// are in different regions, zones and racks if possible. The value must be the same on all nodes.
+        /// How shards are assigned to groups, and groups to servers. With `[topology]`, the
+        /// replicas of a group are in different regions, zones and racks if possible. The value
+        /// must be the same on all nodes.
         pub(super) placement: PlacementMethod = "ranges";
-        /// With `placement = "consistent-hashing"`, the number of points on the ring for each group, and for
-        /// each unit of a server's weight. The value must be the same on all nodes.
+        /// With `placement = "consistent-hashing"`, the number of points on the ring for each
+        /// group, and for each unit of a server's weight. The value must be the same on all nodes.
         pub(super) virtual_nodes: u32 = 100, KeyKind::count(1..=1_000, "points");
         /// Weight of a server: a server with a higher weight hosts more groups. Set weights in
         /// `[[node_settings]]`. Only the weights at the start of the run count.
         pub(super) weight: u32 = 1, KeyKind::count(1..=16, "");
-        /// Replicas that answer reads. With `leader`, the leader of the group answers. With `follower`, any
-        /// replica answers after it has asked the leader for the commit index; this needs Raft groups. With
-        /// `stale`, any replica answers from its own state, and the default of `[check] levels` is
-        /// `linearizable-writes`. The value must be the same on all nodes.
+        /// Replicas that answer reads. With `leader`, the leader of the group answers. With
+        /// `follower`, any replica answers after it has asked the leader for the commit index; this
+        /// needs Raft groups. With `stale`, any replica answers from its own state, and the default
+        /// of `[check] levels` is `linearizable-writes`. The value must be the same on all nodes.
         pub(in crate::protocols) reads: ReadMode = "leader";
-        /// Load-balancing policy with which a front end chooses the replica for a read, if `reads` is
-        /// `follower` or `stale`. Without front ends, clients use this policy unless `clients.balance` is set.
+        /// Load-balancing policy with which a front end chooses the replica for a read, if `reads`
+        /// is `follower` or `stale`. Without front ends, clients use this policy unless
+        /// `clients.balance` is set.
         pub(super) balance: BalancingPolicy = "two-choices";
-        /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls to 37 %.
+        /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls
+        /// to 37 %.
         pub(super) balance_decay: SimDuration = "10s", KeyKind::TIMEOUT;
-        /// Time that a server works on each request of a client. A server works on one request at a time, and
-        /// further requests wait in a queue. Messages between servers do not wait.
+        /// Time that a server works on each request of a client. A server works on one request at a
+        /// time, and further requests wait in a queue. Messages between servers do not wait.
         pub(super) request_time: Latency = "0s";
-        /// If set, the check `queue-limit` fails when a server has more requests in its queue. The value must
-        /// be the same on all nodes.
+        /// If set, the check `queue-limit` fails when a server has more requests in its queue. The
+        /// value must be the same on all nodes.
         pub(super) max_queue: Option<u32> = None, KeyKind::count(1..=1_000_000, "requests");
-        /// If true, a server sends the heartbeats of all its groups to another server in one message, and
-        /// receives all responses in one message.
+        /// If true, a server sends the heartbeats of all its groups to another server in one
+        /// message, and receives all responses in one message.
         pub(super) share_heartbeats: bool = true;
         /// Interval at which the leader of a group sends heartbeats.
         pub(in crate::protocols) heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
-        /// Minimum time without a leader before a replica starts an election. The controller also repeats an
-        /// unanswered request after this time.
+        /// Minimum time without a leader before a replica starts an election. The controller also
+        /// repeats an unanswered request after this time.
         pub(in crate::protocols) election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
         /// Maximum time without a leader before a replica starts an election.
         pub(in crate::protocols) election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
-        /// Number of log entries between two snapshots of a replica. The replica keeps a tenth as many old
-        /// entries for lagging followers.
+        /// Number of log entries between two snapshots of a replica. The replica keeps a tenth as
+        /// many old entries for lagging followers.
         pub(in crate::protocols) snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
         /// Maximum number of keys that a move copies in one step.
         pub(super) copy_batch: u32 = 100, KeyKind::count(1..=1_000_000, "keys");
-        /// Maximum number of moves at the same time after `add-group` or `remove-group`. The value must be the
-        /// same on all nodes.
+        /// Maximum number of moves at the same time after `add-group` or `remove-group`. The value
+        /// must be the same on all nodes.
         pub(super) max_moves: u32 = 4, KeyKind::count(1..=1_000, "moves");
-        /// Time without a response from one of the two groups after which the controller rolls back a move.
-        /// After the map names the new group, a move is never rolled back.
+        /// Time without a response from one of the two groups after which the controller rolls back
+        /// a move. After the map names the new group, a move is never rolled back.
         pub(super) move_timeout: SimDuration = "1s", KeyKind::TIMEOUT;
-        /// Time for which the old group keeps its copy of a moved shard. During this time, the shard cannot
-        /// move, split or merge. The value must be the same on all nodes.
+        /// Time for which the old group keeps its copy of a moved shard. During this time, the
+        /// shard cannot move, split or merge. The value must be the same on all nodes.
         pub(super) cleanup_delay: SimDuration = "100ms", DELAY;
         /// The enabled planted bugs.
         pub(in crate::protocols) bugs: Bugs => Bugs::from_names(bugs);
@@ -166,11 +179,21 @@ impl Config {
     pub(super) fn select_servers<'a, T>(&self, group: GroupId, all: &'a [T]) -> &'a [T] {
         let (regular, spare) = all.split_at(all.len() - self.spare_servers as usize);
         let is_spare = (self.groups - self.spare_groups..self.groups).contains(&group.0);
-        if is_spare && !spare.is_empty() { spare } else { regular }
+        if is_spare && !spare.is_empty() {
+            spare
+        } else {
+            regular
+        }
     }
 
     pub(super) fn problems(&self) -> Vec<KeyProblem> {
-        let Config { replicas, groups, spare_groups, spare_servers, .. } = *self;
+        let Config {
+            replicas,
+            groups,
+            spare_groups,
+            spare_servers,
+            ..
+        } = *self;
         let servers = self.servers.saturating_sub(spare_servers);
         let problem = |is_wrong: bool, key, other, message: String| {
             is_wrong.then(|| KeyProblem::new(key, message).conflicting_with(other))
@@ -179,10 +202,15 @@ impl Config {
             format!("{spare_servers} spare servers cannot host {replicas} replicas of a group");
         let no_spare_group = "spare servers need a spare group: set `spare_groups`".to_owned();
         let no_queue = "requests wait in a queue only if `request_time` is set".to_owned();
-        let regular = if spare_servers > 0 { " that are not spare" } else { "" };
+        let regular = if spare_servers > 0 {
+            " that are not spare"
+        } else {
+            ""
+        };
         let too_few_servers =
             format!("{servers} servers{regular} cannot host {replicas} replicas of a group");
-        let all_spare = format!("all {groups} groups would be spare, but one group must store the shards");
+        let all_spare =
+            format!("all {groups} groups would be spare, but one group must store the shards");
         let needs_raft = self.reads == ReadMode::Follower && self.group != GroupKind::Raft;
         let no_follower_reads = format!("{} has no linearizable reads from followers", self.group);
         let min = ("election_timeout_min", self.election_timeout_min);
@@ -190,8 +218,18 @@ impl Config {
             setting_problems::check_node_count(self.front_ends + self.servers, MAX_NODES),
             problem(replicas > servers, "replicas", "nodes", too_few_servers),
             problem(spare_groups >= groups, "spare_groups", "groups", all_spare),
-            problem((1..replicas).contains(&spare_servers), "spare_servers", "replicas", too_few_spare),
-            problem(spare_servers > 0 && spare_groups == 0, "spare_servers", "spare_groups", no_spare_group),
+            problem(
+                (1..replicas).contains(&spare_servers),
+                "spare_servers",
+                "replicas",
+                too_few_spare,
+            ),
+            problem(
+                spare_servers > 0 && spare_groups == 0,
+                "spare_servers",
+                "spare_groups",
+                no_spare_group,
+            ),
             problem(
                 self.max_queue.is_some() && self.request_time.is_zero(),
                 "max_queue",
@@ -199,13 +237,17 @@ impl Config {
                 no_queue,
             ),
             problem(needs_raft, "reads", "group", no_follower_reads),
-            KeyProblem::check_min_duration(("election_timeout_max", self.election_timeout_max), min),
+            KeyProblem::check_min_duration(
+                ("election_timeout_max", self.election_timeout_max),
+                min,
+            ),
             setting_problems::check_heartbeat_interval(self.heartbeat_interval, min, "followers"),
         ];
         problems.into_iter().flatten().collect()
     }
 
-    /// A step of a move needs a round trip to the leader of a group, and another one inside the group.
+    /// A step of a move needs a round trip to the leader of a group, and another one inside the
+    /// group.
     pub(super) fn check_move_timeout(
         &self,
         (round_trip, slowest_key): (SimDuration, &'static str),
@@ -214,8 +256,9 @@ impl Config {
         // The controller checks the timeout when it repeats a request.
         let timeout = retry * self.move_timeout.as_ns().div_ceil(retry.as_ns());
         let [needed, limit] = [step, timeout].map(format_exact_duration);
-        let message =
-            format!("no shard can move: a step takes about {needed}, and the controller waits {limit}");
+        let message = format!(
+            "no shard can move: a step takes about {needed}, and the controller waits {limit}"
+        );
         (self.groups > 1 && step >= timeout)
             .then(|| KeyProblem::new("move_timeout", message).conflicting_with(slowest_key))
     }
@@ -224,8 +267,10 @@ impl Config {
     pub(super) fn find_keys_without_effect(&self) -> Vec<KeyProblem> {
         let default = Config::from_settings(&Settings::default(), 1, &[]);
         let has_ring = self.placement == PlacementMethod::ConsistentHashing;
-        let (has_choice, has_decay) =
-            (self.reads != ReadMode::Leader, self.balance == BalancingPolicy::PeakEwma);
+        let (has_choice, has_decay) = (
+            self.reads != ReadMode::Leader,
+            self.balance == BalancingPolicy::PeakEwma,
+        );
         let needs = [
             (
                 "virtual_nodes",
@@ -233,7 +278,12 @@ impl Config {
                 "placement",
                 "\"consistent-hashing\"",
             ),
-            ("balance", has_choice || self.balance == default.balance, "reads", "\"follower\" or \"stale\""),
+            (
+                "balance",
+                has_choice || self.balance == default.balance,
+                "reads",
+                "\"follower\" or \"stale\"",
+            ),
             (
                 "balance_decay",
                 has_decay || self.balance_decay == default.balance_decay,
@@ -244,14 +294,23 @@ impl Config {
         let unused = needs.into_iter().filter(|(_, is_valid, ..)| !is_valid);
         let describe = |(key, _, other, value)| {
             let message = format!("this key has no effect unless `{other}` is {value}");
-            KeyProblem::new(key, message).conflicting_with(other).mark_unused_setting()
+            KeyProblem::new(key, message)
+                .conflicting_with(other)
+                .mark_unused_setting()
         };
         unused.map(describe).collect()
     }
 }
 
 pub(super) const VARIATIONS: &[Variation] = &[
-    Variation::new("placement", &[Word("modulo"), Word("consistent-hashing"), Word("rendezvous")]),
+    Variation::new(
+        "placement",
+        &[
+            Word("modulo"),
+            Word("consistent-hashing"),
+            Word("rendezvous"),
+        ],
+    ),
     Variation::new("shards", &[Count(1), Count(4), Count(8)]),
     Variation::new("share_heartbeats", &[Flag(false)]),
     Variation::new("snapshot_after", &[Count(5), Count(20), Count(100)]),
@@ -283,49 +342,67 @@ pub(super) const ACTIVATED: Moment = Moment {
     doc: "A group started to serve a moved shard. The node leads this group, and the target `peer` is the \
           controller.",
 };
-pub(super) const ROLLING_BACK: Moment =
-    Moment { name: "rolling-back", doc: "The controller starts to roll back a move." };
+pub(super) const ROLLING_BACK: Moment = Moment {
+    name: "rolling-back",
+    doc: "The controller starts to roll back a move.",
+};
 
 /// Servers report only these moments of their groups.
-pub(super) const GROUP_MOMENTS: &[Moment] =
-    &[moments::ELECTED, moments::FIRST_COMMIT, moments::SNAPSHOT_INSTALLED, moments::COMPACTED];
+pub(super) const GROUP_MOMENTS: &[Moment] = &[
+    moments::ELECTED,
+    moments::FIRST_COMMIT,
+    moments::SNAPSHOT_INSTALLED,
+    moments::COMPACTED,
+];
 
-const MOMENTS: &[Moment] = concat_slices![&[FROZEN, MOVE_COMMITTED, ROLLING_BACK, ACTIVATED], GROUP_MOMENTS];
+const MOMENTS: &[Moment] = concat_slices![
+    &[FROZEN, MOVE_COMMITTED, ROLLING_BACK, ACTIVATED],
+    GROUP_MOMENTS
+];
 
 planted_bugs! {
     Bugs {
-        /// A group does not check that it owns a key, and serves every request that an old map sends to it.
+        /// A group does not check that it owns a key, and serves every request that an old map
+        /// sends to it.
         ObeysOldMap = "sharded/obeys-old-map",
-        /// A leader checks that its group owns a key when a write arrives, but not when it applies the write.
-        /// The old group can acknowledge a write after it has handed over the shard.
+        /// A leader checks that its group owns a key when a write arrives, but not when it applies
+        /// the write. The old group can acknowledge a write after it has handed over the shard.
         ChecksOwnerOnArrival = "sharded/checks-owner-on-arrival",
-        /// A move copies the values without the client sessions. The new group applies a retried write again.
+        /// A move copies the values without the client sessions. The new group applies a retried
+        /// write again.
         DropsSessions = "sharded/drops-sessions",
-        /// The old group rejects writes to a frozen shard, but answers reads until it deletes its copy.
+        /// The old group rejects writes to a frozen shard, but answers reads until it deletes its
+        /// copy.
         ReadsWhileFrozen = "sharded/reads-while-frozen",
-        /// Only the leader of the old group freezes a shard. After a failover, the new leader serves the shard.
+        /// Only the leader of the old group freezes a shard. After a failover, the new leader
+        /// serves the shard.
         FreezesOnlyLeader = "sharded/freezes-only-leader",
         /// A snapshot does not record that a shard is frozen.
         SnapshotForgetsFreeze = "sharded/snapshot-forgets-freeze",
-        /// A group accepts the rollback of any move. The late rollback of an earlier move can unfreeze a shard.
+        /// A group accepts the rollback of any move. The late rollback of an earlier move can
+        /// unfreeze a shard.
         RollbackIgnoresId = "sharded/rollback-ignores-id",
-        /// A group checks only the first key of a range for later moves. After a split, a late command for the
-        /// old shard can overwrite the second half.
+        /// A group checks only the first key of a range for later moves. After a split, a late
+        /// command for the old shard can overwrite the second half.
         IgnoresOverlap = "sharded/ignores-overlap",
-        /// If a new controller finds a committed move, it does not activate the shard in the new group.
+        /// If a new controller finds a committed move, it does not activate the shard in the new
+        /// group.
         SkipsActivation = "sharded/skips-activation",
-        /// A new controller does not continue the moves of earlier controllers. A shard can stay frozen.
+        /// A new controller does not continue the moves of earlier controllers. A shard can stay
+        /// frozen.
         AbandonsMove = "sharded/abandons-move",
         /// The map splits a shard that is moving, and forgets that the second half moves too.
         SplitsWhileMoving = "sharded/splits-while-moving",
         /// The map merges two shards without first moving them to the same group.
         MergesAcrossGroups = "sharded/merges-across-groups",
-        /// The new leader of a Raft group answers reads before it has committed an entry of its own term.
+        /// The new leader of a Raft group answers reads before it has committed an entry of its own
+        /// term.
         ReadsBeforeNoop = "sharded/reads-before-noop",
-        /// The placement ignores the topology, so one zone can have a majority of a group's replicas.
+        /// The placement ignores the topology, so one zone can have a majority of a group's
+        /// replicas.
         IgnoresZones = "sharded/ignores-zones",
-        /// Load balancers renew their metrics only every 500 ms. In between, all requests go to the server that
-        /// had the lowest load (herding).
+        /// Load balancers renew their metrics only every 500 ms. In between, all requests go to the
+        /// server that had the lowest load (herding).
         StaleMetrics = "sharded/stale-metrics",
     }
 }

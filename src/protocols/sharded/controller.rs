@@ -10,11 +10,12 @@
 //!      │◀──── Release ────│                   │          (finished)
 //! ```
 //!
-//! If a group does not respond before the commit, the map records `Aborted` instead. The controller then sends
-//! `Unfreeze` and `Discard`. The steps follow the chunk migration of MongoDB, but the data passes through the
-//! controller.
+//! If a group does not respond before the commit, the map records `Aborted` instead. The controller
+//! then sends `Unfreeze` and `Discard`. The steps follow the chunk migration of MongoDB, but the
+//! data passes through the controller.
 //!
-//! The controller stores nothing. A new controller repeats the current phase of each move from its beginning.
+//! The controller stores nothing. A new controller repeats the current phase of each move from its
+//! beginning.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,7 +45,11 @@ pub(super) struct Controller {
 
 #[derive(Clone, Debug)]
 pub(super) enum ControllerOutput {
-    Send { server: NodeId, id: RequestId, request: Request },
+    Send {
+        server: NodeId,
+        id: RequestId,
+        request: Request,
+    },
     Propose(MapCommand),
     SetTimer(MoveId, SimDuration),
     Report(&'static Moment),
@@ -57,7 +62,8 @@ struct MoveTask {
     step: MoveStep,
     /// Counts the commands. A retry has the number of the first attempt.
     commands: u64,
-    /// The position in the old group at which the copy began. Later changes are copied after the freeze.
+    /// The position in the old group at which the copy began. Later changes are copied after the
+    /// freeze.
     copied_since: Option<u64>,
     is_frozen: bool,
     /// The first key that the current pass has not exported.
@@ -66,7 +72,12 @@ struct MoveTask {
 
 #[derive(Clone, Debug)]
 enum MoveStep {
-    AwaitsGroup { replica: ReplicaId, command: StoreCommand, waited: SimDuration, redirects: u32 },
+    AwaitsGroup {
+        replica: ReplicaId,
+        command: StoreCommand,
+        waited: SimDuration,
+        redirects: u32,
+    },
     AwaitsMap,
     DelaysCleanup,
 }
@@ -77,21 +88,33 @@ const MAX_REDIRECTS: u32 = 3;
 impl Controller {
     pub(super) fn new(config: Arc<Config>, layout: Arc<Layout>, term: u64, map: &ShardMap) -> Self {
         let (tasks, leaders, outbox) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-        let mut controller =
-            Controller { config, layout, term, last_inherited: map.last_move, tasks, leaders, outbox };
+        let mut controller = Controller {
+            config,
+            layout,
+            term,
+            last_inherited: map.last_move,
+            tasks,
+            leaders,
+            outbox,
+        };
         controller.on_map_changed(map);
         controller
     }
 
-    /// The map of a new leader can be outdated. The groups then reject the commands of finished moves.
+    /// The map of a new leader can be outdated. The groups then reject the commands of finished
+    /// moves.
     pub(super) fn on_map_changed(&mut self, map: &ShardMap) {
         let mut previous = std::mem::take(&mut self.tasks);
-        for (range, moving) in
-            map.current.shards.iter().filter_map(|shard| Some((shard.range, shard.moving?)))
+        for (range, moving) in map
+            .current
+            .shards
+            .iter()
+            .filter_map(|shard| Some((shard.range, shard.moving?)))
         {
             match previous.remove(&moving.id) {
                 Some(task) if task.moving == moving => drop(self.tasks.insert(moving.id, task)),
-                _ if moving.id <= self.last_inherited && self.config.bugs.has_bug(Bug::AbandonsMove) => {}
+                _ if moving.id <= self.last_inherited
+                    && self.config.bugs.has_bug(Bug::AbandonsMove) => {}
                 earlier => self.start_phase(range, moving, earlier.as_ref()),
             }
         }
@@ -100,18 +123,31 @@ impl Controller {
     fn start_phase(&mut self, range: KeyRange, moving: Move, earlier: Option<&MoveTask>) {
         let (id, commands) = (moving.id, earlier.map_or(0, |task| task.commands));
         let step = MoveStep::AwaitsMap;
-        let task =
-            MoveTask { moving, range, step, commands, copied_since: None, is_frozen: false, next_key: None };
+        let task = MoveTask {
+            moving,
+            range,
+            step,
+            commands,
+            copied_since: None,
+            is_frozen: false,
+            next_key: None,
+        };
         self.tasks.insert(id, task);
         match moving.phase {
             MovePhase::Copying => {
                 self.send_command(
                     id,
                     moving.from,
-                    StoreCommand::Export { range, since: 0, max: self.config.copy_batch },
+                    StoreCommand::Export {
+                        range,
+                        since: 0,
+                        max: self.config.copy_batch,
+                    },
                 );
             }
-            MovePhase::Committed if earlier.is_none() && self.config.bugs.has_bug(Bug::SkipsActivation) => {
+            MovePhase::Committed
+                if earlier.is_none() && self.config.bugs.has_bug(Bug::SkipsActivation) =>
+            {
                 self.send_command(id, moving.from, StoreCommand::Release { id, range });
             }
             MovePhase::Committed => {
@@ -127,16 +163,25 @@ impl Controller {
 
     pub(super) fn on_response(&mut self, from: NodeId, request: RequestId, response: Response) {
         let term = self.term;
-        let Some(task) = self.tasks.values_mut().find(|task| task.create_request_id(term) == request) else {
+        let Some(task) = self
+            .tasks
+            .values_mut()
+            .find(|task| task.create_request_id(term) == request)
+        else {
             return;
         };
         let id = task.moving.id;
-        let MoveStep::AwaitsGroup { replica, redirects, .. } = &mut task.step else { return };
+        let MoveStep::AwaitsGroup {
+            replica, redirects, ..
+        } = &mut task.step
+        else {
+            return;
+        };
         match response {
             Response::Answer(answer) => self.continue_move(id, answer),
-            Response::NotLeader { leader: Some(member) }
-                if from == self.layout.find_server(*replica) && *redirects < MAX_REDIRECTS =>
-            {
+            Response::NotLeader {
+                leader: Some(member),
+            } if from == self.layout.find_server(*replica) && *redirects < MAX_REDIRECTS => {
                 (replica.member, *redirects) = (member, *redirects + 1);
                 self.send_current_command(id);
             }
@@ -145,16 +190,23 @@ impl Controller {
     }
 
     fn continue_move(&mut self, id: MoveId, answer: StoreAnswer) {
-        let Some(task) = self.tasks.get_mut(&id) else { return };
-        let MoveStep::AwaitsGroup { replica, command, .. } =
-            std::mem::replace(&mut task.step, MoveStep::AwaitsMap)
+        let Some(task) = self.tasks.get_mut(&id) else {
+            return;
+        };
+        let MoveStep::AwaitsGroup {
+            replica, command, ..
+        } = std::mem::replace(&mut task.step, MoveStep::AwaitsMap)
         else {
             return;
         };
         self.leaders.insert(replica.group, replica.member);
         let (Move { from, to, .. }, range, max) = (task.moving, task.range, self.config.copy_batch);
         let (group, command) = match answer {
-            StoreAnswer::Exported { rows, next, position } => {
+            StoreAnswer::Exported {
+                rows,
+                next,
+                position,
+            } => {
                 (task.copied_since, task.next_key) = (task.copied_since.or(Some(position)), next);
                 (to, StoreCommand::Import { id, range, rows })
             }
@@ -166,25 +218,44 @@ impl Controller {
                 let since = task.copied_since.expect("an export precedes each import");
                 match (task.next_key, task.is_frozen) {
                     (Some(start), is_frozen) => {
-                        let (range, since) = (KeyRange { start, ..range }, if is_frozen { since } else { 0 });
+                        let (range, since) = (
+                            KeyRange { start, ..range },
+                            if is_frozen { since } else { 0 },
+                        );
                         (from, StoreCommand::Export { range, since, max })
                     }
-                    (None, false) => (from, StoreCommand::Freeze { id, range, since, max }),
+                    (None, false) => (
+                        from,
+                        StoreCommand::Freeze {
+                            id,
+                            range,
+                            since,
+                            max,
+                        },
+                    ),
                     (None, true) => {
-                        return self.outbox.push(ControllerOutput::Propose(MapCommand::Commit(id)));
+                        return self
+                            .outbox
+                            .push(ControllerOutput::Propose(MapCommand::Commit(id)));
                     }
                 }
             }
             StoreAnswer::Activated => {
                 task.step = MoveStep::DelaysCleanup;
-                return self.outbox.push(ControllerOutput::SetTimer(id, self.config.cleanup_delay));
+                return self
+                    .outbox
+                    .push(ControllerOutput::SetTimer(id, self.config.cleanup_delay));
             }
             StoreAnswer::Ended if matches!(command, StoreCommand::Unfreeze { .. }) => {
                 (to, StoreCommand::Discard { id, range })
             }
-            StoreAnswer::Ended => return self.outbox.push(ControllerOutput::Propose(MapCommand::Finish(id))),
-            // Another controller has continued the move. The map will show this, or this node will lose its
-            // leadership.
+            StoreAnswer::Ended => {
+                return self
+                    .outbox
+                    .push(ControllerOutput::Propose(MapCommand::Finish(id)));
+            }
+            // Another controller has continued the move. The map will show this, or this node will
+            // lose its leadership.
             StoreAnswer::Outdated => return,
             StoreAnswer::Done(_) | StoreAnswer::WrongGroup => {
                 unreachable!("the controller sends no operations")
@@ -194,68 +265,119 @@ impl Controller {
     }
 
     pub(super) fn on_timer(&mut self, id: MoveId) {
-        let Some(task) = self.tasks.get_mut(&id) else { return };
+        let Some(task) = self.tasks.get_mut(&id) else {
+            return;
+        };
         let (Move { from, phase, .. }, range) = (task.moving, task.range);
         match &mut task.step {
             MoveStep::AwaitsMap => {}
-            MoveStep::DelaysCleanup => self.send_command(id, from, StoreCommand::Release { id, range }),
-            MoveStep::AwaitsGroup { replica, waited, redirects, .. } => {
+            MoveStep::DelaysCleanup => {
+                self.send_command(id, from, StoreCommand::Release { id, range })
+            }
+            MoveStep::AwaitsGroup {
+                replica,
+                waited,
+                redirects,
+                ..
+            } => {
                 (*replica, *redirects) = (self.layout.find_next_replica(*replica), 0);
                 self.leaders.insert(replica.group, replica.member);
                 *waited = *waited + self.config.election_timeout_min;
                 if phase == MovePhase::Copying && *waited >= self.config.move_timeout {
                     task.step = MoveStep::AwaitsMap;
-                    return self.outbox.push(ControllerOutput::Propose(MapCommand::Abort(id)));
+                    return self
+                        .outbox
+                        .push(ControllerOutput::Propose(MapCommand::Abort(id)));
                 }
                 self.send_current_command(id);
-                self.outbox.push(ControllerOutput::SetTimer(id, self.config.election_timeout_min));
+                self.outbox.push(ControllerOutput::SetTimer(
+                    id,
+                    self.config.election_timeout_min,
+                ));
             }
         }
     }
 
     fn send_command(&mut self, id: MoveId, group: GroupId, command: StoreCommand) {
-        let Some(task) = self.tasks.get_mut(&id) else { return };
-        let replica = ReplicaId { group, member: self.leaders.get(&group).copied().unwrap_or(0) };
+        let Some(task) = self.tasks.get_mut(&id) else {
+            return;
+        };
+        let replica = ReplicaId {
+            group,
+            member: self.leaders.get(&group).copied().unwrap_or(0),
+        };
         task.commands += 1;
-        task.step = MoveStep::AwaitsGroup { replica, command, waited: SimDuration::ZERO, redirects: 0 };
+        task.step = MoveStep::AwaitsGroup {
+            replica,
+            command,
+            waited: SimDuration::ZERO,
+            redirects: 0,
+        };
         self.send_current_command(id);
-        self.outbox.push(ControllerOutput::SetTimer(id, self.config.election_timeout_min));
+        self.outbox.push(ControllerOutput::SetTimer(
+            id,
+            self.config.election_timeout_min,
+        ));
     }
 
     fn send_current_command(&mut self, id: MoveId) {
         let task = &self.tasks[&id];
-        let MoveStep::AwaitsGroup { replica, command, .. } = &task.step else { return };
-        let (server, id) = (self.layout.find_server(*replica), task.create_request_id(self.term));
-        let request = Request::Step { replica: *replica, command: command.clone() };
-        self.outbox.push(ControllerOutput::Send { server, id, request });
+        let MoveStep::AwaitsGroup {
+            replica, command, ..
+        } = &task.step
+        else {
+            return;
+        };
+        let (server, id) = (
+            self.layout.find_server(*replica),
+            task.create_request_id(self.term),
+        );
+        let request = Request::Step {
+            replica: *replica,
+            command: command.clone(),
+        };
+        self.outbox.push(ControllerOutput::Send {
+            server,
+            id,
+            request,
+        });
     }
 
     /// Describes the oldest move, as in `move 3 of the keys 0..4 waits for g1/r0 to apply Freeze`.
     pub(super) fn describe_oldest_move(&self) -> Option<String> {
         let (id, MoveTask { range, step, .. }) = self.tasks.first_key_value()?;
         let awaited = match step {
-            MoveStep::AwaitsGroup { replica, command, .. } => {
+            MoveStep::AwaitsGroup {
+                replica, command, ..
+            } => {
                 format!("{replica:?} to apply {}", command.kind())
             }
             MoveStep::AwaitsMap => "the map".to_owned(),
             MoveStep::DelaysCleanup => "the end of `cleanup_delay`".to_owned(),
         };
-        Some(format!("move {id:?} of the keys {range:?} waits for {awaited}"))
+        Some(format!(
+            "move {id:?} of the keys {range:?} waits for {awaited}"
+        ))
     }
 
     /// Returns the phase of the oldest move, and whether its shard is frozen.
     pub(super) fn summarize_oldest_move(&self) -> Option<(MovePhase, bool)> {
-        self.tasks.values().next().map(|task| (task.moving.phase, task.is_frozen))
+        self.tasks
+            .values()
+            .next()
+            .map(|task| (task.moving.phase, task.is_frozen))
     }
 }
 
 impl MoveTask {
-    /// The id contains the term, so that a controller never takes a response to an earlier controller as its own.
-    /// Each move has its own lane, because a group may keep only the latest request of a lane.
+    /// The id contains the term, so that a controller never takes a response to an earlier
+    /// controller as its own. Each move has its own lane, because a group may keep only the latest
+    /// request of a lane.
     fn create_request_id(&self, term: u64) -> RequestId {
         const COMMAND_BITS: u32 = 22;
         const TERM_BITS: u32 = 18;
-        let number = (term % (1 << TERM_BITS)) << COMMAND_BITS | (self.commands % (1 << COMMAND_BITS));
+        let number =
+            (term % (1 << TERM_BITS)) << COMMAND_BITS | (self.commands % (1 << COMMAND_BITS));
         RequestId::from_lane_and_number(self.moving.id.0, number)
     }
 }

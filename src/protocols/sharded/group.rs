@@ -19,7 +19,8 @@ pub(in crate::protocols) trait GroupProtocol<S: StateMachine>:
     /// The first member on each server stores the data.
     const MEMBERS_PER_SERVER: u32 = 1;
 
-    /// True if a majority of the servers is not always enough. [`Process::quorums`] then lists further quorums.
+    /// True if a majority of the servers is not always enough. [`Process::quorums`] then lists
+    /// further quorums.
     const HAS_OWN_QUORUMS: bool = false;
 
     fn create_config(config: &Config) -> Self::Config;

@@ -1,11 +1,12 @@
 //! Runs one member of a group on a server, and combines the heartbeats of all groups.
 //!
-//! **Shared heartbeats**, as in CockroachDB and TiKV. A server has one heartbeat timer instead of one for each
-//! group. When the timer fires, the server collects the messages of all its groups, and sends one message to each
-//! other server. The receiver combines its responses in the same way. Each group still handles each heartbeat.
+//! **Shared heartbeats**, as in CockroachDB and TiKV. A server has one heartbeat timer instead of
+//! one for each group. When the timer fires, the server collects the messages of all its groups,
+//! and sends one message to each other server. The receiver combines its responses in the same way.
+//! Each group still handles each heartbeat.
 //!
-//! Each member has its own journal. The write barrier belongs to the server: as with a shared write-ahead log, the
-//! messages of a group also wait for earlier writes of other groups.
+//! Each member has its own journal. The write barrier belongs to the server: as with a shared
+//! write-ahead log, the messages of a group also wait for earlier writes of other groups.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +25,8 @@ pub(super) type AnyTimer<M, G> = Either<<M as Process>::Timer, <G as Process>::T
 type AnyObservation<M, G> = Either<<M as Process>::Observation, <G as Process>::Observation>;
 type Batches<M, G> = BTreeMap<NodeId, Vec<GroupMessage<AnyMessage<M, G>>>>;
 
-/// The state that all members on a server share. `M` is the protocol of the map, and `G` that of the groups.
+/// The state that all members on a server share. `M` is the protocol of the map, and `G` that of
+/// the groups.
 pub(super) struct MemberHost<M: Process, G: Process> {
     pub(super) layout: Arc<Layout>,
     shares_heartbeats: bool,
@@ -72,7 +74,12 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
     };
 
     pub(super) fn new(layout: Arc<Layout>, shares_heartbeats: bool) -> Self {
-        MemberHost { layout, shares_heartbeats, writes: HashTable::new(), batches: None }
+        MemberHost {
+            layout,
+            shares_heartbeats,
+            writes: HashTable::new(),
+            batches: None,
+        }
     }
 
     /// Calls `handler` with the context of a member. The caller must send the returned responses.
@@ -83,7 +90,13 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> MemberHost<M, G> 
         ctx: &mut Context<ShardedNode<M, G>>,
         handler: impl FnOnce(&mut Context<Q>) -> T,
     ) -> (T, Responses<Q>) {
-        let mut inner = MemberContext { outer: ctx, host: self, slot, wrappers, responses: Vec::new() };
+        let mut inner = MemberContext {
+            outer: ctx,
+            host: self,
+            slot,
+            wrappers,
+            responses: Vec::new(),
+        };
         (handler(&mut inner), inner.responses)
     }
 
@@ -105,9 +118,14 @@ struct MemberContext<'a, 'b, M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardS
     responses: Responses<Q>,
 }
 
-impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> MemberContext<'_, '_, M, G, Q> {
+impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process>
+    MemberContext<'_, '_, M, G, Q>
+{
     fn find_server(&self, member: NodeId) -> NodeId {
-        self.host.layout.find_server(ReplicaId { member: member.0, ..self.slot.id })
+        self.host.layout.find_server(ReplicaId {
+            member: member.0,
+            ..self.slot.id
+        })
     }
 
     fn is_shared(&self, timer: Q::Timer) -> bool {
@@ -133,11 +151,20 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
 
     fn send_message(&mut self, to: NodeId, message: Q::Message, when: SendTiming) {
         let (server, from) = (self.find_server(to), self.slot.id.member);
-        let to = ReplicaId { member: to.0, ..self.slot.id };
-        let message = GroupMessage { from, to, message: (self.wrappers.message)(message) };
+        let to = ReplicaId {
+            member: to.0,
+            ..self.slot.id
+        };
+        let message = GroupMessage {
+            from,
+            to,
+            message: (self.wrappers.message)(message),
+        };
         match &mut self.host.batches {
             Some(batches) => batches.entry(server).or_default().push(message),
-            None => self.outer.send_message(server, Message::Group(message), when),
+            None => self
+                .outer
+                .send_message(server, Message::Group(message), when),
         }
     }
 
@@ -147,7 +174,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
 
     fn write_record(&mut self, journal: JournalId, record: Q::Record, barrier: bool) -> Ticket {
         assert_eq!(journal, JournalId::default(), "a member has one journal");
-        let write = self.outer.write_record(self.slot.journal, (self.wrappers.record)(record), barrier);
+        let write =
+            self.outer
+                .write_record(self.slot.journal, (self.wrappers.record)(record), barrier);
         self.remember_write(write)
     }
 
@@ -160,7 +189,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
 
     fn set_timer(&mut self, timer: Q::Timer, after: SimDuration) {
         if !self.is_shared(timer) {
-            self.outer.set_timer(Timer::Replica(self.slot.id, (self.wrappers.timer)(timer)), after);
+            self.outer.set_timer(
+                Timer::Replica(self.slot.id, (self.wrappers.timer)(timer)),
+                after,
+            );
         } else if !self.slot.heartbeat_timers.contains(&timer) {
             self.slot.heartbeat_timers.push(timer);
         }
@@ -168,7 +200,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
 
     fn cancel_timer(&mut self, timer: Q::Timer) {
         self.slot.heartbeat_timers.retain(|other| *other != timer);
-        self.outer.cancel_timer(Timer::Replica(self.slot.id, (self.wrappers.timer)(timer)));
+        self.outer
+            .cancel_timer(Timer::Replica(self.slot.id, (self.wrappers.timer)(timer)));
     }
 
     fn draw_random_number(&mut self) -> u64 {
@@ -180,12 +213,19 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>, Q: Process> Proce
     }
 
     fn observe(&mut self, observation: Q::Observation) {
-        self.outer.observe(Observation::Replica(self.slot.id, (self.wrappers.observation)(observation)));
+        self.outer.observe(Observation::Replica(
+            self.slot.id,
+            (self.wrappers.observation)(observation),
+        ));
     }
 
     fn report_moment(&mut self, moment: &'static Moment, peer: Option<NodeId>) {
-        if GROUP_MOMENTS.iter().any(|declared| declared.name == moment.name) {
-            self.outer.report_moment(moment, peer.map(|peer| self.find_server(peer)));
+        if GROUP_MOMENTS
+            .iter()
+            .any(|declared| declared.name == moment.name)
+        {
+            self.outer
+                .report_moment(moment, peer.map(|peer| self.find_server(peer)));
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Invariants of shards, which hold across groups.
 //!
-//! All replicas of a group report the same events, and some report them late. Only the first report of each
-//! position counts. A replica reports an event before it responds, so the monitor sees causes before their effects.
-//! A crash can lose a report; the controller then repeats its command.
+//! All replicas of a group report the same events, and some report them late. Only the first report
+//! of each position counts. A replica reports an event before it responds, so the monitor sees
+//! causes before their effects. A crash can lose a report; the controller then repeats its command.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,8 @@ pub(super) struct ShardInvariants {
     pub(super) map: MapVersion,
     /// The time of the latest step of each unfinished move.
     progress: BTreeMap<MoveId, SimTime>,
-    /// The times of the rollbacks of each shard that still has a destination, by the first key of the shard.
+    /// The times of the rollbacks of each shard that still has a destination, by the first key of
+    /// the shard.
     rollbacks: BTreeMap<u32, Vec<SimTime>>,
     /// The servers of each group.
     servers: Vec<Vec<NodeId>>,
@@ -63,10 +64,20 @@ const MAX_ROLLBACKS: usize = 5;
 impl ShardInvariants {
     pub(super) fn new(layout: &Layout, map: MapVersion) -> Self {
         let mut groups = vec![(0, Vec::new()); layout.list_data_groups().len()];
-        layout.shards.iter().for_each(|(range, group)| groups[group.0 as usize].1.push(*range));
-        let owners = layout.shards.iter().map(|(range, group)| (range.start, (range.end, *group))).collect();
+        layout
+            .shards
+            .iter()
+            .for_each(|(range, group)| groups[group.0 as usize].1.push(*range));
+        let owners = layout
+            .shards
+            .iter()
+            .map(|(range, group)| (range.start, (range.end, *group)))
+            .collect();
         let (keys, rows, progress) = (layout.count_keys(), BTreeMap::new(), BTreeMap::new());
-        let servers = layout.list_data_groups().map(|group| layout.servers_of(group).to_vec()).collect();
+        let servers = layout
+            .list_data_groups()
+            .map(|group| layout.servers_of(group).to_vec())
+            .collect();
         ShardInvariants {
             keys,
             groups,
@@ -94,8 +105,14 @@ impl ShardInvariants {
         }
         *latest = position;
         match *event {
-            StoreEvent::Wrote { key, revision, digest, .. } => {
-                if let Some((_, owner)) = self.find_owner(key).filter(|(_, owner)| *owner != group) {
+            StoreEvent::Wrote {
+                key,
+                revision,
+                digest,
+                ..
+            } => {
+                if let Some((_, owner)) = self.find_owner(key).filter(|(_, owner)| *owner != group)
+                {
                     let message = format!("{group:?} wrote key {key}, which {owner:?} serves");
                     let evidence = Evidence::new("foreign-write", message)
                         .with_nodes(self.list_servers(&[group, owner]))
@@ -104,7 +121,14 @@ impl ShardInvariants {
                 }
                 self.rows.insert(key, (revision, digest, group));
             }
-            StoreEvent::Stepped { id, range, state, ref served, ref rows, .. } => {
+            StoreEvent::Stepped {
+                id,
+                range,
+                state,
+                ref served,
+                ref rows,
+                ..
+            } => {
                 self.progress.entry(id).and_modify(|latest| *latest = at);
                 found.record(at, SINGLE_OWNER, self.replace_served_ranges(group, served));
                 if state == RangeState::Serving {
@@ -112,8 +136,9 @@ impl ShardInvariants {
                 }
                 let shards = &self.map.shards
                     [self.map.find_position(range.start)..=self.map.find_position(range.end - 1)];
-                let result =
-                    shards.iter().try_for_each(|one| self.check_shard(one, |_| self.find_last_map()));
+                let result = shards
+                    .iter()
+                    .try_for_each(|one| self.check_shard(one, |_| self.find_last_map()));
                 found.record(at, MAP_CONSISTENCY, result);
             }
         }
@@ -126,20 +151,46 @@ impl ShardInvariants {
         let previous = std::mem::replace(&mut self.map, map.clone());
         let is_changed = |shard: &&Shard| previous.find_shard(shard.range.start) != *shard;
         let check_shard = |shard| self.check_shard(shard, |groups| self.find_last_step(groups));
-        let check_changed = || map.shards.iter().filter(is_changed).try_for_each(check_shard);
-        found.record(at, MAP_CONSISTENCY, self.check_coverage().and_then(|()| check_changed()));
+        let check_changed = || {
+            map.shards
+                .iter()
+                .filter(is_changed)
+                .try_for_each(check_shard)
+        };
+        found.record(
+            at,
+            MAP_CONSISTENCY,
+            self.check_coverage().and_then(|()| check_changed()),
+        );
         let find_progress = |shard: &Shard| {
             let id = shard.moving?.id;
-            Some((id, self.progress.get(&id).copied().filter(|_| !is_changed(&shard)).unwrap_or(at)))
+            Some((
+                id,
+                self.progress
+                    .get(&id)
+                    .copied()
+                    .filter(|_| !is_changed(&shard))
+                    .unwrap_or(at),
+            ))
         };
         self.progress = map.shards.iter().filter_map(find_progress).collect();
-        self.rollbacks.retain(|start, _| map.find_shard(*start).destination.is_some());
-        for shard in map.shards.iter().filter(is_changed).filter(|shard| shard.destination.is_some()) {
+        self.rollbacks
+            .retain(|start, _| map.find_shard(*start).destination.is_some());
+        for shard in map
+            .shards
+            .iter()
+            .filter(is_changed)
+            .filter(|shard| shard.destination.is_some())
+        {
             let phase_of = |shard: &Shard| shard.moving.map(|moving| (moving.id, moving.phase));
-            match phase_of(shard).filter(|new| Some(*new) != phase_of(previous.find_shard(shard.range.start)))
+            match phase_of(shard)
+                .filter(|new| Some(*new) != phase_of(previous.find_shard(shard.range.start)))
             {
                 Some((_, MovePhase::Aborted)) => {
-                    self.rollbacks.entry(shard.range.start).or_default().push(at);
+                    self.rollbacks
+                        .entry(shard.range.start)
+                        .or_default()
+                        .push(at);
                 }
                 Some((_, MovePhase::Committed)) => drop(self.rollbacks.remove(&shard.range.start)),
                 _ => {}
@@ -147,33 +198,52 @@ impl ShardInvariants {
         }
     }
 
-    /// A move is stuck if its next step was due before `since`. `pause` is the longest pause between two steps.
+    /// A move is stuck if its next step was due before `since`. `pause` is the longest pause
+    /// between two steps.
     pub(super) fn check_progress(&self, since: SimTime, pause: SimDuration) -> Result<(), String> {
         for (start, times) in &self.rollbacks {
-            let (count, range) =
-                (times.iter().filter(|at| **at >= since).count(), self.map.find_shard(*start).range);
+            let (count, range) = (
+                times.iter().filter(|at| **at >= since).count(),
+                self.map.find_shard(*start).range,
+            );
             if count >= MAX_ROLLBACKS {
-                let problem =
-                    format!("the move of the keys {range:?} was rolled back {count} times since {since}");
+                let problem = format!(
+                    "the move of the keys {range:?} was rolled back {count} times since {since}"
+                );
                 return Err(format!("{problem}; `move_timeout` may be too short"));
             }
         }
-        self.map.shards.iter().filter_map(|shard| Some((shard.range, shard.moving?))).try_for_each(
-            |(range, moving)| {
+        self.map
+            .shards
+            .iter()
+            .filter_map(|shard| Some((shard.range, shard.moving?)))
+            .try_for_each(|(range, moving)| {
                 let (id, latest) = (moving.id, self.progress[&moving.id]);
-                let describe =
-                    || format!("move {id:?} of the keys {range:?} has made no progress since {latest}");
-                if latest + pause >= since { Ok(()) } else { Err(describe()) }
-            },
-        )
+                let describe = || {
+                    format!("move {id:?} of the keys {range:?} has made no progress since {latest}")
+                };
+                if latest + pause >= since {
+                    Ok(())
+                } else {
+                    Err(describe())
+                }
+            })
     }
 
     /// Returns the end and the group of the served range that contains `key`.
     fn find_owner(&self, key: u32) -> Option<(u32, GroupId)> {
-        self.owners.range(..=key).next_back().map(|(_, owner)| *owner).filter(|(end, _)| key < *end)
+        self.owners
+            .range(..=key)
+            .next_back()
+            .map(|(_, owner)| *owner)
+            .filter(|(end, _)| key < *end)
     }
 
-    fn replace_served_ranges(&mut self, group: GroupId, served: &[KeyRange]) -> Result<(), Evidence> {
+    fn replace_served_ranges(
+        &mut self,
+        group: GroupId,
+        served: &[KeyRange],
+    ) -> Result<(), Evidence> {
         for range in std::mem::replace(&mut self.groups[group.0 as usize].1, served.to_vec()) {
             self.owners.remove(&range.start);
         }
@@ -181,7 +251,10 @@ impl ShardInvariants {
             if let Some((start, (end, other))) = self.owners.range(..range.end).next_back()
                 && *end > range.start
             {
-                let both = KeyRange { start: range.start.max(*start), end: range.end.min(*end) };
+                let both = KeyRange {
+                    start: range.start.max(*start),
+                    end: range.end.min(*end),
+                };
                 let message = format!("{group:?} and {other:?} both serve the keys {both:?}");
                 return Err(Evidence::new("two-owners", message)
                     .with_nodes(self.list_servers(&[group, *other]))
@@ -192,31 +265,60 @@ impl ShardInvariants {
         Ok(())
     }
 
-    /// A row can be newer than the latest known write, because a crash can lose the report of a write.
-    fn check_rows(&self, group: GroupId, range: KeyRange, rows: &[(u32, u64, u64)]) -> Result<(), Evidence> {
-        self.rows.range(range.keys()).try_for_each(|(key, &(revision, digest, writer))| {
-            let row = rows.binary_search_by_key(key, |(key, ..)| *key).map(|at| rows[at]);
-            let (_, own_revision, own_digest) = row.unwrap_or((*key, 0, 0));
-            let (kind, problem) = if own_revision < revision {
-                ("missing-write", format!("{writer:?} has committed revision {revision}"))
-            } else if own_revision == revision && own_digest != digest {
-                ("rows-differ", format!("the value or the client sessions differ from those in {writer:?}"))
-            } else {
-                return Ok(());
-            };
+    /// A row can be newer than the latest known write, because a crash can lose the report of a
+    /// write.
+    fn check_rows(
+        &self,
+        group: GroupId,
+        range: KeyRange,
+        rows: &[(u32, u64, u64)],
+    ) -> Result<(), Evidence> {
+        self.rows
+            .range(range.keys())
+            .try_for_each(|(key, &(revision, digest, writer))| {
+                let row = rows
+                    .binary_search_by_key(key, |(key, ..)| *key)
+                    .map(|at| rows[at]);
+                let (_, own_revision, own_digest) = row.unwrap_or((*key, 0, 0));
+                let (kind, problem) = if own_revision < revision {
+                    (
+                        "missing-write",
+                        format!("{writer:?} has committed revision {revision}"),
+                    )
+                } else if own_revision == revision && own_digest != digest {
+                    (
+                        "rows-differ",
+                        format!("the value or the client sessions differ from those in {writer:?}"),
+                    )
+                } else {
+                    return Ok(());
+                };
 
-            let start = format!("{group:?} starts to serve key {key} with revision {own_revision}");
-            let write = Report::Wrote { key: *key, revision };
-            Err(Evidence::new(kind, format!("{start}, but {problem}"))
-                .with_nodes(self.list_servers(&[group, writer]))
-                .with_clash(self.earlier.find_first(|_, report| *report == write)))
-        })
+                let start =
+                    format!("{group:?} starts to serve key {key} with revision {own_revision}");
+                let write = Report::Wrote {
+                    key: *key,
+                    revision,
+                };
+                Err(Evidence::new(kind, format!("{start}, but {problem}"))
+                    .with_nodes(self.list_servers(&[group, writer]))
+                    .with_clash(self.earlier.find_first(|_, report| *report == write)))
+            })
     }
 
     fn check_coverage(&self) -> Result<(), Evidence> {
-        let ends = [0].into_iter().chain(self.map.shards.iter().map(|shard| shard.range.end));
-        let starts = self.map.shards.iter().map(|shard| shard.range.start).chain([self.keys]);
-        let Some((end, start)) = ends.zip(starts).find(|(end, start)| end != start) else { return Ok(()) };
+        let ends = [0]
+            .into_iter()
+            .chain(self.map.shards.iter().map(|shard| shard.range.end));
+        let starts = self
+            .map
+            .shards
+            .iter()
+            .map(|shard| shard.range.start)
+            .chain([self.keys]);
+        let Some((end, start)) = ends.zip(starts).find(|(end, start)| end != start) else {
+            return Ok(());
+        };
 
         let message = format!("a shard ends before key {end}, but the next starts at key {start}");
         Err(Evidence::new("gap-or-overlap", message).with_clash(self.find_last_map()))
@@ -225,7 +327,12 @@ impl ShardInvariants {
     /// `find_clash` receives the groups that disagree with the map.
     fn check_shard(
         &self,
-        Shard { range, group, moving, .. }: &Shard,
+        Shard {
+            range,
+            group,
+            moving,
+            ..
+        }: &Shard,
         find_clash: impl Fn(&[GroupId]) -> Option<ObservationId>,
     ) -> Result<(), Evidence> {
         let mut key = range.start;
@@ -239,8 +346,9 @@ impl ShardInvariants {
                 None => ("no-owner", "no group".to_owned(), vec![*group]),
             };
 
-            let message =
-                format!("the map assigns the keys {range:?} to {group:?}, but {server} serves key {key}");
+            let message = format!(
+                "the map assigns the keys {range:?} to {group:?}, but {server} serves key {key}"
+            );
             let evidence = Evidence::new(kind, message).with_nodes(self.list_servers(&groups));
             return Err(evidence.with_clash(find_clash(&groups)));
         }
@@ -248,7 +356,12 @@ impl ShardInvariants {
     }
 
     fn list_servers(&self, groups: &[GroupId]) -> Vec<NodeId> {
-        groups.iter().filter_map(|group| self.servers.get(group.0 as usize)).flatten().copied().collect()
+        groups
+            .iter()
+            .filter_map(|group| self.servers.get(group.0 as usize))
+            .flatten()
+            .copied()
+            .collect()
     }
 
     /// Finds the latest report of the ranges that one of `groups` serves.
@@ -259,6 +372,7 @@ impl ShardInvariants {
     }
 
     fn find_last_map(&self) -> Option<ObservationId> {
-        self.earlier.find_last(|_, report| *report == Report::MapChanged)
+        self.earlier
+            .find_last(|_, report| *report == Report::MapChanged)
     }
 }

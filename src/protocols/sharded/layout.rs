@@ -1,4 +1,5 @@
-//! The servers of each group and the initial shards, which every node and client knows from the start.
+//! The servers of each group and the initial shards, which every node and client knows from the
+//! start.
 
 use std::fmt;
 use std::ops::Range;
@@ -16,7 +17,11 @@ impl GroupId {
 
 impl fmt::Debug for GroupId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if *self == GroupId::MAP { f.write_str("map") } else { write!(f, "g{}", self.0) }
+        if *self == GroupId::MAP {
+            f.write_str("map")
+        } else {
+            write!(f, "g{}", self.0)
+        }
     }
 }
 
@@ -66,7 +71,9 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn new(config: &Config, mut servers: Vec<Server>, keys: u32) -> Self {
         if config.bugs.has_bug(Bug::IgnoresZones) {
-            servers.iter_mut().for_each(|server| *server = Server::new(server.id).with_weight(server.weight));
+            servers
+                .iter_mut()
+                .for_each(|server| *server = Server::new(server.id).with_weight(server.weight));
         }
         let create_placement = |keys: u32, servers| {
             let mut settings = PlacementSettings::new(config.placement, u64::from(keys));
@@ -75,26 +82,49 @@ impl Layout {
         };
         let regular = config.select_servers(GroupId::MAP, &servers);
         let of_map = choose_separate_servers(regular, config.count_map_replicas() as usize);
-        let first_spare = config.groups - if config.spare_servers > 0 { config.spare_groups } else { 0 };
+        let first_spare = config.groups
+            - if config.spare_servers > 0 {
+                config.spare_groups
+            } else {
+                0
+            };
         let place_groups = |groups: Range<u32>| {
-            let (count, hosts) =
-                (groups.len() as u32, config.select_servers(GroupId(groups.start), &servers));
+            let (count, hosts) = (
+                groups.len() as u32,
+                config.select_servers(GroupId(groups.start), &servers),
+            );
             let placement = create_placement(count, hosts.to_vec());
             (0..count).map(move |nth| placement.find_replicas(nth.into(), config.replicas as usize))
         };
         let parts = [0..first_spare, first_spare..config.groups];
-        let of_groups = parts.into_iter().filter(|groups| !groups.is_empty()).flat_map(place_groups);
-        let servers = of_groups.chain([of_map]).map(|ids| ids.into_iter().map(NodeId).collect()).collect();
+        let of_groups = parts
+            .into_iter()
+            .filter(|groups| !groups.is_empty())
+            .flat_map(place_groups);
+        let servers = of_groups
+            .chain([of_map])
+            .map(|ids| ids.into_iter().map(NodeId).collect())
+            .collect();
 
-        let members = (0..config.groups - config.spare_groups).map(Server::new).collect();
+        let members = (0..config.groups - config.spare_groups)
+            .map(Server::new)
+            .collect();
         let shard_placement = create_placement(config.shards, members);
         let (keys, count) = (u64::from(keys.max(config.shards)), u64::from(config.shards));
         let create_shard = |shard: u64| {
             let [start, end] = [shard, shard + 1].map(|boundary| (boundary * keys / count) as u32);
-            (KeyRange { start, end }, GroupId(shard_placement.find_server(shard)))
+            (
+                KeyRange { start, end },
+                GroupId(shard_placement.find_server(shard)),
+            )
         };
         let shards = (0..count).map(create_shard).collect();
-        Layout { servers, front_ends: config.front_ends, shards, shard_placement }
+        Layout {
+            servers,
+            front_ends: config.front_ends,
+            shards,
+            shard_placement,
+        }
     }
 
     pub(super) fn count_keys(&self) -> u32 {
@@ -115,7 +145,8 @@ impl Layout {
         &self.servers[self.find_position(group)]
     }
 
-    /// If a protocol has more members than the group has servers, each server hosts several members.
+    /// If a protocol has more members than the group has servers, each server hosts several
+    /// members.
     pub(super) fn find_server(&self, replica: ReplicaId) -> NodeId {
         let servers = self.servers_of(replica.group);
         servers[replica.member as usize % servers.len()]
@@ -123,7 +154,10 @@ impl Layout {
 
     /// Returns the replica of the same group on the next server.
     pub(super) fn find_next_replica(&self, replica: ReplicaId) -> ReplicaId {
-        ReplicaId { member: (replica.member + 1) % self.servers_of(replica.group).len() as u32, ..replica }
+        ReplicaId {
+            member: (replica.member + 1) % self.servers_of(replica.group).len() as u32,
+            ..replica
+        }
     }
 
     /// Lists each set of servers that hosts a group once.

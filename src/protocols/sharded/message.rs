@@ -13,9 +13,25 @@ use crate::workload::Reply;
 
 /// The kinds of message that the protocols of the groups do not have.
 pub(in crate::protocols) const MESSAGE_KINDS: &[&str] = crate::concat_slices![
-    &["Heartbeats", "HeartbeatResponses", "GetMap", "Map", "Write", "WrongGroup"],
-    &["Export", "Import", "Freeze", "Activate", "Release", "Unfreeze", "Discard"],
-    &["Exported", "Imported", "Frozen", "Activated", "Ended", "Outdated"],
+    &[
+        "Heartbeats",
+        "HeartbeatResponses",
+        "GetMap",
+        "Map",
+        "Write",
+        "WrongGroup"
+    ],
+    &[
+        "Export", "Import", "Freeze", "Activate", "Release", "Unfreeze", "Discard"
+    ],
+    &[
+        "Exported",
+        "Imported",
+        "Frozen",
+        "Activated",
+        "Ended",
+        "Outdated"
+    ],
 ];
 
 /// `T` is a message of the map's protocol or of the groups' protocol.
@@ -101,8 +117,8 @@ pub(super) enum Observation<M, G> {
     Ignored(Admin),
 }
 
-/// The protocol of a group identifies the sender of a request by a [`ClientId`]. An `Origin` encodes in this id
-/// where the response must go, so servers keep no table of requests.
+/// The protocol of a group identifies the sender of a request by a [`ClientId`]. An `Origin`
+/// encodes in this id where the response must go, so servers keep no table of requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Origin {
     pub(super) client: ClientId,
@@ -118,7 +134,10 @@ impl Origin {
     pub(super) const CONTROLLER: ClientId = ClientId((1 << CLIENT_BITS) - 1);
 
     pub(super) fn encode(self) -> ClientId {
-        assert!(self.client <= Origin::CONTROLLER, "a client id fits into {CLIENT_BITS} bits");
+        assert!(
+            self.client <= Origin::CONTROLLER,
+            "a client id fits into {CLIENT_BITS} bits"
+        );
         ClientId(self.node.map_or(0, |node| node.0 + 1) << CLIENT_BITS | self.client.0)
     }
 
@@ -138,7 +157,9 @@ const REQUEST_ID_BYTES: u32 = 12;
 impl<T: Payload> Payload for Message<T> {
     fn size(&self) -> u32 {
         let add = |bytes: u32, one: &GroupMessage<T>| {
-            bytes.saturating_add(one.message.size()).saturating_add(ADDRESS_BYTES)
+            bytes
+                .saturating_add(one.message.size())
+                .saturating_add(ADDRESS_BYTES)
         };
         match self {
             Message::Group(one) => add(0, one),
@@ -203,12 +224,14 @@ impl Payload for Response {
     }
 }
 
-/// Inside a group, node 1 is member 1 of the group. The text calls it `r1`, because `n1` is another node.
+/// Inside a group, node 1 is member 1 of the group. The text calls it `r1`, because `n1` is another
+/// node.
 fn format_for_group(value: &dyn Debug) -> String {
     let text = name_nodes_of_group(GroupNames::Members, || format!("{value:?}"));
     let mut inner = text.as_str();
-    while let Some(rest) =
-        ["First(", "Second("].iter().find_map(|one| inner.strip_prefix(one)?.strip_suffix(')'))
+    while let Some(rest) = ["First(", "Second("]
+        .iter()
+        .find_map(|one| inner.strip_prefix(one)?.strip_suffix(')'))
     {
         inner = rest;
     }
@@ -221,8 +244,16 @@ impl<T: Debug> Debug for Message<T> {
             Message::Group(message) => return message.fmt(f),
             Message::Heartbeats(all) => return write!(f, "Heartbeats({all:?})"),
             Message::HeartbeatResponses(all) => return write!(f, "HeartbeatResponses({all:?})"),
-            Message::Request { client, id, request } => (client, id, request),
-            Message::Response { client, id, response } => (client, id, response),
+            Message::Request {
+                client,
+                id,
+                request,
+            } => (client, id, request),
+            Message::Response {
+                client,
+                id,
+                response,
+            } => (client, id, response),
         };
         match *client {
             Origin::CONTROLLER => write!(f, "{payload:?} for move {}", id.lane()),
@@ -233,12 +264,21 @@ impl<T: Debug> Debug for Message<T> {
 
 impl<T: Debug> Debug for GroupMessage<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let GroupMessage { from, to: ReplicaId { group, member }, message } = self;
-        write!(f, "{group:?}/r{from} to r{member}: {}", format_for_group(message))
+        let GroupMessage {
+            from,
+            to: ReplicaId { group, member },
+            message,
+        } = self;
+        write!(
+            f,
+            "{group:?}/r{from} to r{member}: {}",
+            format_for_group(message)
+        )
     }
 }
 
-/// The observations of a group begin with the name of the group, as in `g2: Committed { index: 7, term: 1 }`.
+/// The observations of a group begin with the name of the group, as in
+/// `g2: Committed { index: 7, term: 1 }`.
 impl<M: Debug, G: Debug> Debug for Observation<M, G> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -6,15 +6,15 @@
 //!                └─ reads the map ─────────────────▶ map group (Raft)
 //! ```
 //!
-//! A *shard* is a range of keys. A *group* replicates the data of its shards with a log protocol. The *map*
-//! assigns each shard to a group. Each *server* hosts replicas of many groups. A *router* caches the map, and runs in
-//! each front end, or in each client if there are no front ends.
+//! A *shard* is a range of keys. A *group* replicates the data of its shards with a log protocol.
+//! The *map* assigns each shard to a group. Each *server* hosts replicas of many groups. A *router*
+//! caches the map, and runs in each front end, or in each client if there are no front ends.
 //!
-//! Safety does not depend on routers or clocks: a group serves a key only if its own log says so (`store`). The
-//! module `controller` describes the steps of a move.
+//! Safety does not depend on routers or clocks: a group serves a key only if its own log says so
+//! (`store`). The module `controller` describes the steps of a move.
 //!
-//! Not modelled: changes of a group's members, splits by size or load, expiry of sessions, transactions across keys,
-//! and idle groups that stop their heartbeats.
+//! Not modelled: changes of a group's members, splits by size or load, expiry of sessions,
+//! transactions across keys, and idle groups that stop their heartbeats.
 
 mod admin;
 mod client;

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::invariants::{COMPLETE_HANDOVER, MAP_CONSISTENCY, Report, SINGLE_OWNER, ShardInvariants};
+use super::invariants::{
+    COMPLETE_HANDOVER, MAP_CONSISTENCY, Report, SINGLE_OWNER, ShardInvariants,
+};
 use super::message::Observation;
 use super::node::NodeConfig;
 use super::shard_map::MapVersion;
@@ -28,11 +30,16 @@ const QUEUE_LIMIT: CheckSpec = CheckSpec {
 };
 
 /// `QUEUE_LIMIT` is last, because most scenarios do not use it.
-pub(in crate::protocols) const CHECKS: &[CheckSpec] =
-    &[SINGLE_OWNER, COMPLETE_HANDOVER, MAP_CONSISTENCY, ZONE_SPREAD, QUEUE_LIMIT];
+pub(in crate::protocols) const CHECKS: &[CheckSpec] = &[
+    SINGLE_OWNER,
+    COMPLETE_HANDOVER,
+    MAP_CONSISTENCY,
+    ZONE_SPREAD,
+    QUEUE_LIMIT,
+];
 
-/// The first key of each shard that has existed in the run. Two keys without such a key between them have always
-/// been in the same shard.
+/// The first key of each shard that has existed in the run. Two keys without such a key between
+/// them have always been in the same shard.
 pub(super) type ShardStarts = Rc<RefCell<BTreeSet<u32>>>;
 
 type FindPlace = fn(&Server) -> u32;
@@ -60,19 +67,37 @@ pub(super) struct ShardedMonitor<M: GroupProtocol<ShardMap>, G: GroupProtocol<Sh
 impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M, G> {
     /// `all_checks` describes the checks of the groups.
     pub(super) fn new(node: &NodeConfig, servers: Vec<Server>, all_checks: &[CheckSpec]) -> Self {
-        let NodeConfig { config, layout, initial_map } = node.clone();
-        let map =
-            M::create_monitor(&Config { replicas: config.count_map_replicas(), ..Config::clone(&config) });
-        let groups: Vec<G::Monitor> = layout.list_data_groups().map(|_| G::create_monitor(&config)).collect();
+        let NodeConfig {
+            config,
+            layout,
+            initial_map,
+        } = node.clone();
+        let map = M::create_monitor(&Config {
+            replicas: config.count_map_replicas(),
+            ..Config::clone(&config)
+        });
+        let groups: Vec<G::Monitor> = layout
+            .list_data_groups()
+            .map(|_| G::create_monitor(&config))
+            .collect();
         let own = &CHECKS[..CHECKS.len() - usize::from(config.max_queue.is_none())];
-        let is_used =
-            |check: &&CheckSpec| map.names().contains(&check.name) || groups[0].names().contains(&check.name);
-        let checks: Vec<CheckSpec> = own.iter().chain(all_checks.iter().filter(is_used)).copied().collect();
-        let (shards, hosts) =
-            (ShardInvariants::new(&layout, initial_map), vec![Vec::new(); groups.len() + 1]);
+        let is_used = |check: &&CheckSpec| {
+            map.names().contains(&check.name) || groups[0].names().contains(&check.name)
+        };
+        let checks: Vec<CheckSpec> = own
+            .iter()
+            .chain(all_checks.iter().filter(is_used))
+            .copied()
+            .collect();
+        let (shards, hosts) = (
+            ShardInvariants::new(&layout, initial_map),
+            vec![Vec::new(); groups.len() + 1],
+        );
         let name_servers = |group| GroupNames::Servers(layout.servers_of(group).into());
         ShardedMonitor {
-            shard_starts: Rc::new(RefCell::new(layout.shards.iter().map(|(range, _)| range.start).collect())),
+            shard_starts: Rc::new(RefCell::new(
+                layout.shards.iter().map(|(range, _)| range.start).collect(),
+            )),
             map_names: name_servers(GroupId::MAP),
             group_names: layout.list_data_groups().map(name_servers).collect(),
             config,
@@ -91,7 +116,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
     fn note_shard_starts(&mut self, map: &MapVersion) {
         if map.totals.splits > self.splits {
             self.splits = map.totals.splits;
-            self.shard_starts.borrow_mut().extend(map.shards.iter().map(|shard| shard.range.start));
+            self.shard_starts
+                .borrow_mut()
+                .extend(map.shards.iter().map(|shard| shard.range.start));
         }
     }
 
@@ -101,24 +128,30 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
         if hosts.len() < self.layout.servers_of(group).len() {
             return Ok(());
         }
-        let levels: [(&str, FindPlace); 2] = [("region", |one| one.region), ("zone", |one| one.zone)];
-        for ((level, place), (at, one)) in
-            levels.into_iter().flat_map(|level| hosts.iter().enumerate().map(move |host| (level, host)))
+        let levels: [(&str, FindPlace); 2] =
+            [("region", |one| one.region), ("zone", |one| one.zone)];
+        for ((level, place), (at, one)) in levels
+            .into_iter()
+            .flat_map(|level| hosts.iter().enumerate().map(move |host| (level, host)))
         {
             let is_unused = |server: &&Server| {
                 let is_near = level == "region" || server.region == one.region;
                 is_near && hosts.iter().all(|host| place(host) != place(server))
             };
             if let Some(other) = hosts[..at].iter().find(|other| place(other) == place(one))
-                && let Some(unused) = self.config.select_servers(group, &self.servers).iter().find(is_unused)
+                && let Some(unused) = self
+                    .config
+                    .select_servers(group, &self.servers)
+                    .iter()
+                    .find(is_unused)
             {
                 let [one, other, unused] = [one, other, unused].map(|server| NodeId(server.id));
                 let shared = format!("{other} and {one} host {group:?} in one {level}");
                 let message = format!("{shared}, but the {level} of {unused} has no replica");
                 let find_report = |server| {
-                    self.shards
-                        .earlier
-                        .find_first(|host, report| host == server && *report == Report::Hosted(group))
+                    self.shards.earlier.find_first(|host, report| {
+                        host == server && *report == Report::Hosted(group)
+                    })
                 };
                 return Err(Evidence::new(level, message)
                     .with_nodes([other, one, unused])
@@ -130,20 +163,37 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedMonitor<M,
     }
 
     fn check_queue(&self, node: NodeId, requests: usize) -> Result<(), Evidence> {
-        let Some(max) = self.config.max_queue.filter(|max| requests > *max as usize) else { return Ok(()) };
+        let Some(max) = self.config.max_queue.filter(|max| requests > *max as usize) else {
+            return Ok(());
+        };
 
-        let message = format!("{node} has {requests} requests in its queue, and `max_queue` is {max}");
+        let message =
+            format!("{node} has {requests} requests in its queue, and `max_queue` is {max}");
         // The server was idle before this request.
-        let first =
-            self.shards.earlier.find_last(|server, report| server == node && *report == Report::Queued(1));
-        Err(Evidence::new("queue-too-long", message).with_nodes([node]).with_clash(first))
+        let first = self
+            .shards
+            .earlier
+            .find_last(|server, report| server == node && *report == Report::Queued(1));
+        Err(Evidence::new("queue-too-long", message)
+            .with_nodes([node])
+            .with_clash(first))
     }
 }
 
 #[inline]
-fn copy_violations<O>(monitor: &impl Monitor<O>, group: GroupId, layout: &Layout, all: &mut Violations) {
+fn copy_violations<O>(
+    monitor: &impl Monitor<O>,
+    group: GroupId,
+    layout: &Layout,
+    all: &mut Violations,
+) {
     if monitor.is_violated() {
-        let find_server = |member: NodeId| layout.find_server(ReplicaId { group, member: member.0 });
+        let find_server = |member: NodeId| {
+            layout.find_server(ReplicaId {
+                group,
+                member: member.0,
+            })
+        };
         all.copy_from(monitor, &format!("in {group:?}, "), find_server);
     }
 }
@@ -151,7 +201,12 @@ fn copy_violations<O>(monitor: &impl Monitor<O>, group: GroupId, layout: &Layout
 impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
     Monitor<Observation<M::Observation, G::Observation>> for ShardedMonitor<M, G>
 {
-    fn observe(&mut self, at: SimTime, node: NodeId, event: &Observation<M::Observation, G::Observation>) {
+    fn observe(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        event: &Observation<M::Observation, G::Observation>,
+    ) {
         match event {
             Observation::Replica(id, Either::First(event)) => {
                 name_nodes_of_group(self.map_names.clone(), || {
@@ -171,7 +226,8 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
                     StoreEvent::Stepped { .. } => Report::Stepped(*group),
                 };
                 self.shards.earlier.record(node, &report);
-                self.shards.on_store_event(at, *group, event, &mut self.violations);
+                self.shards
+                    .on_store_event(at, *group, event, &mut self.violations);
             }
             Observation::Map(map) => {
                 self.note_shard_starts(map);
@@ -186,20 +242,28 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
             Observation::Ignored(_) => self.ignored_commands += 1,
             Observation::Queued(requests) => {
                 self.shards.earlier.record(node, &Report::Queued(*requests));
-                self.violations.record(at, QUEUE_LIMIT, self.check_queue(node, *requests));
+                self.violations
+                    .record(at, QUEUE_LIMIT, self.check_queue(node, *requests));
             }
         }
     }
 
     fn on_crash(&mut self, at: SimTime, node: NodeId) {
-        let find_member = |group| self.layout.servers_of(group).iter().position(|server| *server == node);
+        let find_member = |group| {
+            self.layout
+                .servers_of(group)
+                .iter()
+                .position(|server| *server == node)
+        };
         if let Some(member) = find_member(GroupId::MAP) {
             self.map.on_crash(at, NodeId(member as u32));
         }
         for (group, monitor) in self.layout.list_data_groups().zip(&mut self.groups) {
-            let Some(first) = find_member(group) else { continue };
-            let members =
-                (0..G::MEMBERS_PER_SERVER).map(|nth| NodeId(first as u32 + nth * self.config.replicas));
+            let Some(first) = find_member(group) else {
+                continue;
+            };
+            let members = (0..G::MEMBERS_PER_SERVER)
+                .map(|nth| NodeId(first as u32 + nth * self.config.replicas));
             members.for_each(|member| monitor.on_crash(at, member));
         }
     }
@@ -235,8 +299,15 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>
 
     fn protocol_events(&self) -> ProtocolEvents {
         let mut sum = self.map.protocol_events();
-        for counters in self.groups.iter().map(|monitor| monitor.protocol_events().list_counters()) {
-            sum.values_mut().into_iter().zip(counters).for_each(|(total, (_, count))| *total += count);
+        for counters in self
+            .groups
+            .iter()
+            .map(|monitor| monitor.protocol_events().list_counters())
+        {
+            sum.values_mut()
+                .into_iter()
+                .zip(counters)
+                .for_each(|(total, (_, count))| *total += count);
         }
         sum
     }

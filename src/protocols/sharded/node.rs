@@ -31,8 +31,9 @@ pub(super) struct ShardedNode<M: Process, G: Process> {
 enum Role<M: Process, G: Process> {
     FrontEnd(Box<Router>),
     Server(Box<Server<M, G>>),
-    /// A server stops after a failed write until it restarts. A server with a lost or unreadable journal stays
-    /// stopped, because its members could vote twice and the groups cannot replace them.
+    /// A server stops after a failed write until it restarts. A server with a lost or unreadable
+    /// journal stays stopped, because its members could vote twice and the groups cannot replace
+    /// them.
     Stopped,
 }
 
@@ -47,23 +48,42 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
     type Timer = Timer<Either<M::Timer, G::Timer>>;
 
     fn start(node: &NodeConfig, boot: Boot<Self::Record>, ctx: &mut Context<Self>) -> Self {
-        let NodeConfig { config, layout, initial_map } = node;
+        let NodeConfig {
+            config,
+            layout,
+            initial_map,
+        } = node;
         let role = if ctx.id().0 < layout.front_ends {
-            let balancer =
-                (config.reads != ReadMode::Leader).then(|| Balancer::new(config.create_balancing_settings()));
-            Role::FrontEnd(Box::new(Router::new(layout.clone(), initial_map.clone(), balancer)))
+            let balancer = (config.reads != ReadMode::Leader)
+                .then(|| Balancer::new(config.create_balancing_settings()));
+            Role::FrontEnd(Box::new(Router::new(
+                layout.clone(),
+                initial_map.clone(),
+                balancer,
+            )))
         } else if boot.kind == BootKind::Replacement {
             Role::Stopped
         } else {
-            Server::start(node, boot, ctx).map_or(Role::Stopped, |server| Role::Server(Box::new(server)))
+            Server::start(node, boot, ctx)
+                .map_or(Role::Stopped, |server| Role::Server(Box::new(server)))
         };
-        ShardedNode { layout: layout.clone(), role }
+        ShardedNode {
+            layout: layout.clone(),
+            role,
+        }
     }
 
     fn on_message(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<Self>) {
         match (&mut self.role, message) {
             (Role::Server(server), message) => server.on_message(from, message, ctx),
-            (Role::FrontEnd(router), Message::Response { client, id, response }) => {
+            (
+                Role::FrontEnd(router),
+                Message::Response {
+                    client,
+                    id,
+                    response,
+                },
+            ) => {
                 router.on_response(from, (client, id), &response, ctx.now(), &mut ctx.random());
                 Self::send_router_outputs(router, client, id, ctx);
             }
@@ -78,7 +98,13 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
         }
     }
 
-    fn on_request(&mut self, client: ClientId, id: RequestId, request: Request, ctx: &mut Context<Self>) {
+    fn on_request(
+        &mut self,
+        client: ClientId,
+        id: RequestId,
+        request: Request,
+        ctx: &mut Context<Self>,
+    ) {
         match (&mut self.role, request) {
             (Role::Server(server), request) => {
                 server.on_request(Origin { client, node: None }, id, request, ctx);
@@ -98,7 +124,12 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
         }
     }
 
-    fn on_durable(&mut self, write: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
+    fn on_durable(
+        &mut self,
+        write: Ticket,
+        result: Result<(), DiskError>,
+        ctx: &mut Context<Self>,
+    ) {
         match &mut self.role {
             Role::Server(server) if result.is_ok() => server.on_durable(write, ctx),
             role => *role = Role::Stopped,
@@ -115,10 +146,17 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
     }
 
     fn abstract_state(&self, _: SimTime) -> AbstractState {
-        let controller = self.as_server().and_then(|server| server.controller.as_ref());
-        let leads_group = self.as_server().is_some_and(|server| server.count_groups()[0] > 0);
+        let controller = self
+            .as_server()
+            .and_then(|server| server.controller.as_ref());
+        let leads_group = self
+            .as_server()
+            .is_some_and(|server| server.count_groups()[0] > 0);
         AbstractState::new((std::mem::discriminant(&self.role), controller.is_some()))
-            .with_flags((leads_group, controller.and_then(Controller::summarize_oldest_move)))
+            .with_flags((
+                leads_group,
+                controller.and_then(Controller::summarize_oldest_move),
+            ))
             .with_terms([self.leads().unwrap_or(0)])
     }
 
@@ -130,17 +168,35 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
     fn quorums(available: &[(NodeId, &Self)]) -> Option<Vec<Quorum>> {
         let layout = &available.first()?.1.layout;
         let members: Vec<NodeId> = (0..layout.front_ends).map(NodeId).collect();
-        let front_ends = (!members.is_empty()).then_some(Quorum { role: "front ends", members, needed: 1 });
-        let majorities = layout.list_server_sets().into_iter().map(|set| Quorum::majority("servers", set));
+        let front_ends = (!members.is_empty()).then_some(Quorum {
+            role: "front ends",
+            members,
+            needed: 1,
+        });
+        let majorities = layout
+            .list_server_sets()
+            .into_iter()
+            .map(|set| Quorum::majority("servers", set));
         let mut quorums: Vec<Quorum> = front_ends.into_iter().chain(majorities).collect();
         let mut groups: BTreeMap<GroupId, Vec<(NodeId, &G)>> = BTreeMap::new();
         let servers = available.iter().filter_map(|(_, node)| node.as_server());
-        for (id, member) in servers.flat_map(Server::list_members).filter(|_| G::HAS_OWN_QUORUMS) {
-            groups.entry(id.group).or_default().push((NodeId(id.member), member));
+        for (id, member) in servers
+            .flat_map(Server::list_members)
+            .filter(|_| G::HAS_OWN_QUORUMS)
+        {
+            groups
+                .entry(id.group)
+                .or_default()
+                .push((NodeId(id.member), member));
         }
         for (group, members) in groups {
             for mut quorum in G::quorums(&members).unwrap_or_default() {
-                let find_server = |member: &NodeId| layout.find_server(ReplicaId { group, member: member.0 });
+                let find_server = |member: &NodeId| {
+                    layout.find_server(ReplicaId {
+                        group,
+                        member: member.0,
+                    })
+                };
                 quorum.members = quorum.members.iter().map(find_server).collect();
                 quorum.members.sort_unstable();
                 if !quorums.contains(&quorum) {
@@ -154,25 +210,46 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Process for Shard
     fn waits_for(&self) -> Option<String> {
         let server = self.as_server()?;
         let [led, hosted] = server.count_groups();
-        let map = server.controller.as_ref().map_or(String::new(), |controller| {
-            controller
-                .describe_oldest_move()
-                .map_or(" and the map".to_owned(), |text| format!(" and the map, and {text}"))
-        });
+        let map = server
+            .controller
+            .as_ref()
+            .map_or(String::new(), |controller| {
+                controller
+                    .describe_oldest_move()
+                    .map_or(" and the map".to_owned(), |text| {
+                        format!(" and the map, and {text}")
+                    })
+            });
         Some(format!("leads {led} of its {hosted} groups{map}"))
     }
 }
 
 impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> ShardedNode<M, G> {
     pub(super) fn as_server(&self) -> Option<&Server<M, G>> {
-        if let Role::Server(server) = &self.role { Some(server) } else { None }
+        if let Role::Server(server) = &self.role {
+            Some(server)
+        } else {
+            None
+        }
     }
 
-    fn send_router_outputs(router: &mut Router, client: ClientId, id: RequestId, ctx: &mut Context<Self>) {
+    fn send_router_outputs(
+        router: &mut Router,
+        client: ClientId,
+        id: RequestId,
+        ctx: &mut Context<Self>,
+    ) {
         for output in router.outbox.drain(..) {
             match output {
                 RouterOutput::Send { server, request } => {
-                    ctx.send(server, Message::Request { client, id, request });
+                    ctx.send(
+                        server,
+                        Message::Request {
+                            client,
+                            id,
+                            request,
+                        },
+                    );
                 }
                 RouterOutput::Reply(reply) => ctx.reply(client, id, Response::Routed(reply)),
             }

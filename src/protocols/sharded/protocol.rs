@@ -47,17 +47,24 @@ pub(in crate::protocols) const fn define_protocol<P: GroupProtocols>(
         checks,
         message_kinds: P::MESSAGE_KINDS,
         // A late step can arrive during a later move, and a late write after its shard has moved.
-        stragglers: &["Unfreeze", "Release", "Freeze", "Import", "Activate", "Write"],
+        stragglers: &[
+            "Unfreeze", "Release", "Freeze", "Import", "Activate", "Write",
+        ],
     };
     Protocol::from_spec(spec, run_service::<P>)
 }
 
-fn validate<P: GroupProtocols>(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+fn validate<P: GroupProtocols>(
+    settings: &Settings,
+    around: &ValidationContext<'_>,
+) -> Vec<KeyProblem> {
     // Without a valid number of nodes, the validation assumes that there are enough servers.
     let known = Config::from_settings(settings, u32::MAX, &[]);
     let config = Config::from_settings(
         settings,
-        around.nodes.unwrap_or(known.front_ends + known.spare_servers + known.replicas),
+        around
+            .nodes
+            .unwrap_or(known.front_ends + known.spare_servers + known.replicas),
         &[],
     );
     let mut problems = config.problems();
@@ -66,17 +73,25 @@ fn validate<P: GroupProtocols>(settings: &Settings, around: &ValidationContext<'
     }
     let checks_votes = config.servers > 1 && problems.is_empty();
     if around.loses_all_messages() && config.servers > 1 {
-        problems
-            .push(KeyProblem::new("loss", "no leader can be elected: every message between nodes is lost"));
+        problems.push(KeyProblem::new(
+            "loss",
+            "no leader can be elected: every message between nodes is lost",
+        ));
     } else if checks_votes && let Some(trip) = around.min_round_trip(P::VOTE_BYTES) {
         let vote = (trip.total(), trip.find_key_with_longest_delay());
         let timeout = ("election_timeout_max", config.election_timeout_max);
         let problem = check_election_timeout("leader", vote, timeout, 1);
         problems.extend(problem.or_else(|| config.check_move_timeout(vote)));
     }
-    problems.extend(around.check_recovery_time(config.election_timeout_max * 8 + config.move_timeout));
+    problems
+        .extend(around.check_recovery_time(config.election_timeout_max * 8 + config.move_timeout));
     let timeout = ("election_timeout_min", config.election_timeout_min);
-    problems.extend(check_run_duration(settings, around.duration, timeout, "no leader can be elected"));
+    problems.extend(check_run_duration(
+        settings,
+        around.duration,
+        timeout,
+        "no leader can be elected",
+    ));
     problems.extend(around.declare_effects(|effects| declare_effects(&config, effects)));
     problems
 }
@@ -98,11 +113,21 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         Bug::AbandonsMove,
         Bug::SplitsWhileMoving,
     ];
-    let of_moves =
-        move_bugs.into_iter().map(Into::into).chain(["copy_batch", "move_timeout", "cleanup_delay"]);
-    effects.require(config.groups > 1, "with one group, no shard moves", of_moves.clone());
+    let of_moves = move_bugs.into_iter().map(Into::into).chain([
+        "copy_batch",
+        "move_timeout",
+        "cleanup_delay",
+    ]);
+    effects.require(
+        config.groups > 1,
+        "with one group, no shard moves",
+        of_moves.clone(),
+    );
     effects.require_command(MOVES, of_moves);
-    effects.require_command(&["add-group", "remove-group", "merge", "move"], ["max_moves"]);
+    effects.require_command(
+        &["add-group", "remove-group", "merge", "move"],
+        ["max_moves"],
+    );
     effects.require_command(&["split"], [Bug::SplitsWhileMoving]);
     effects.require_command(&["merge"], [Bug::MergesAcrossGroups]);
 
@@ -115,9 +140,17 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         ["clients.ask"],
     );
     let is_replaced = "without front ends, `clients.balance` replaces it";
-    effects.require(config.front_ends > 0 || !clients_balance, is_replaced, ["balance", "balance_decay"]);
+    effects.require(
+        config.front_ends > 0 || !clients_balance,
+        is_replaced,
+        ["balance", "balance_decay"],
+    );
     let balances = chooses_replica || clients_balance && config.front_ends > 0;
-    effects.require(balances, "no load balancer chooses a node: change `reads`", [Bug::StaleMetrics]);
+    effects.require(
+        balances,
+        "no load balancer chooses a node: change `reads`",
+        [Bug::StaleMetrics],
+    );
 
     effects.require(
         scenario.network.topology.is_some(),
@@ -125,7 +158,11 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         [Bug::IgnoresZones],
     );
     let confirms_reads = config.group == GroupKind::Raft && config.reads != ReadMode::Stale;
-    effects.require(confirms_reads, "it needs Raft groups that confirm reads", [Bug::ReadsBeforeNoop]);
+    effects.require(
+        confirms_reads,
+        "it needs Raft groups that confirm reads",
+        [Bug::ReadsBeforeNoop],
+    );
     let has_ring = config.placement == PlacementMethod::ConsistentHashing;
     let may_differ = has_ring || !scenario.node_settings.is_empty();
     effects.require(
@@ -147,15 +184,25 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         "move_timeout",
     ];
     effects.apply_to_role("servers", config.front_ends..scenario.nodes, server_keys);
-    effects.apply_to_role("front ends", 0..config.front_ends, ["balance", "balance_decay"]);
+    effects.apply_to_role(
+        "front ends",
+        0..config.front_ends,
+        ["balance", "balance_decay"],
+    );
     effects.apply_at_start(["weight"]);
 }
 
-fn run_service<P: GroupProtocols>(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+fn run_service<P: GroupProtocols>(
+    scenario: &Scenario,
+    seed: Seed,
+    watcher: &mut dyn Watcher,
+) -> Outcome {
     match read_config(scenario, &scenario.protocol_settings).group {
         GroupKind::Raft => run_cluster::<P, P::Raft>(scenario, seed, watcher),
         GroupKind::MultiPaxos => run_cluster::<P, P::MultiPaxos>(scenario, seed, watcher),
-        GroupKind::PrimarySecondary => run_cluster::<P, P::PrimarySecondary>(scenario, seed, watcher),
+        GroupKind::PrimarySecondary => {
+            run_cluster::<P, P::PrimarySecondary>(scenario, seed, watcher)
+        }
     }
 }
 
@@ -172,12 +219,18 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
     assert_eq!(config.problems(), [], "a validated scenario");
     let servers = list_servers(scenario, &config);
     let layout = Arc::new(Layout::new(&config, servers.clone(), scenario.clients.keys));
-    let node = NodeConfig { config: config.clone(), initial_map: MapVersion::from_layout(&layout), layout };
+    let node = NodeConfig {
+        config: config.clone(),
+        initial_map: MapVersion::from_layout(&layout),
+        layout,
+    };
     let recovery = scenario.find_longest_time(|settings| {
         let config = read_config(scenario, settings);
-        let vote = scenario.estimate_vote_time(config.election_timeout_min - config.heartbeat_interval);
+        let vote =
+            scenario.estimate_vote_time(config.election_timeout_min - config.heartbeat_interval);
         let hop = scenario.network.tail_latency();
-        // A frozen shard waits for a new controller, and then for the steps of a move or of its rollback.
+        // A frozen shard waits for a new controller, and then for the steps of a move or of its
+        // rollback.
         let move_steps = config.move_timeout + scenario.estimate_slow_round_trip() * 20;
         let elections = P::Map::estimate_recovery_time(&config, hop, vote)
             + G::estimate_recovery_time(&config, hop, vote);
@@ -185,7 +238,14 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
     });
     let monitor = ShardedMonitor::<P::Map, G>::new(&node, servers, P::CHECKS);
     let starts = monitor.shard_starts.clone();
-    let find_shard = move |key| starts.borrow().range(..=key).next_back().copied().unwrap_or(0);
+    let find_shard = move |key| {
+        starts
+            .borrow()
+            .range(..=key)
+            .next_back()
+            .copied()
+            .unwrap_or(0)
+    };
     Simulation::<ShardedNode<P::Map, G>, _, _>::new(node.clone())
         .with_node_settings(scenario, |own| NodeConfig {
             config: Arc::new(read_config(scenario, own)),
@@ -203,20 +263,31 @@ fn run_cluster<P: GroupProtocols, G: GroupProtocol<ShardStore>>(
 
 fn list_servers(scenario: &Scenario, config: &Config) -> Vec<Server> {
     let create_server = |node: NodeId| {
-        let mut tables = scenario.node_settings.iter().filter(|own| own.since == SimTime::ZERO);
+        let mut tables = scenario
+            .node_settings
+            .iter()
+            .filter(|own| own.since == SimTime::ZERO);
         let own = tables.rfind(|own| own.nodes.is_empty() || own.nodes.contains(&node));
-        let weight =
-            own.map(|own| read_config(scenario, &own.merge_with(&scenario.protocol_settings)).weight);
+        let weight = own
+            .map(|own| read_config(scenario, &own.merge_with(&scenario.protocol_settings)).weight);
         Server::from_topology(node, scenario.network.topology.as_deref())
             .with_weight(weight.unwrap_or(config.weight))
     };
-    (config.front_ends..scenario.nodes).map(NodeId).map(create_server).collect()
+    (config.front_ends..scenario.nodes)
+        .map(NodeId)
+        .map(create_server)
+        .collect()
 }
 
-/// With front ends, `clients.balance` chooses the front end. Without front ends, it chooses the replica.
+/// With front ends, `clients.balance` chooses the front end. Without front ends, it chooses the
+/// replica.
 fn create_clients(
     scenario: &Scenario,
-    NodeConfig { config, layout, initial_map }: &NodeConfig,
+    NodeConfig {
+        config,
+        layout,
+        initial_map,
+    }: &NodeConfig,
 ) -> Vec<ShardedClient> {
     let mut workload = scenario.clients.clone();
     let mut balancing = config.create_balancing_settings();
@@ -225,9 +296,19 @@ fn create_clients(
         balancing = *own;
     }
     let balancer = (config.reads != ReadMode::Leader).then(|| Balancer::new(balancing));
-    let router = (config.front_ends == 0).then(|| Router::new(layout.clone(), initial_map.clone(), balancer));
+    let router = (config.front_ends == 0)
+        .then(|| Router::new(layout.clone(), initial_map.clone(), balancer));
     // A client asks the nearest front end, not the nearest server.
-    let workload = workload.set_nearest_nodes(scenario.network.topology.as_deref(), config.front_ends.max(1));
+    let workload = workload.set_nearest_nodes(
+        scenario.network.topology.as_deref(),
+        config.front_ends.max(1),
+    );
     let clients = ServiceClient::all(RoutedService, &workload, config.front_ends.max(1));
-    clients.into_iter().map(|client| ShardedClient { client, router: router.clone() }).collect()
+    clients
+        .into_iter()
+        .map(|client| ShardedClient {
+            client,
+            router: router.clone(),
+        })
+        .collect()
 }

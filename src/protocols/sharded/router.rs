@@ -1,8 +1,8 @@
 //! Sends each operation to a replica of the group that serves its key.
 //!
-//! A router caches the map and the leader of each group, and both can be outdated. If a group refuses a key, the
-//! router fetches the map and tries again. A router has no timers: the retry of a client shows that a server has
-//! not responded.
+//! A router caches the map and the leader of each group, and both can be outdated. If a group
+//! refuses a key, the router fetches the map and tries again. A router has no timers: the retry of
+//! a client shows that a server has not responded.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -93,7 +93,14 @@ impl Router {
         }
         let (replica, balanced) = self.choose_replica(operation, failed, now, draws);
         let state = RoutingState::Sent;
-        let pending = PendingOperation { id, operation, replica, state, balanced, redirects: 0 };
+        let pending = PendingOperation {
+            id,
+            operation,
+            replica,
+            state,
+            balanced,
+            redirects: 0,
+        };
         self.send_operation(&pending);
         self.pending.insert(lane, pending);
     }
@@ -112,7 +119,12 @@ impl Router {
             self.map = map.clone();
         }
         let lane = (client, id.lane());
-        let Some(mut pending) = self.pending.get(&lane).copied().filter(|pending| pending.id == id) else {
+        let Some(mut pending) = self
+            .pending
+            .get(&lane)
+            .copied()
+            .filter(|pending| pending.id == id)
+        else {
             return;
         };
         let is_awaited =
@@ -133,9 +145,11 @@ impl Router {
                 self.follow_redirect(&mut pending, leader);
             }
             Response::Map(_) if pending.state == RoutingState::FetchingMap => {
-                if self.map.find_shard(pending.operation.operation.key()).group == pending.replica.group {
-                    // The shard is frozen or not yet active, or the replica of the map lags. The refusal may
-                    // also come from a deposed leader that has missed the move.
+                if self.map.find_shard(pending.operation.operation.key()).group
+                    == pending.replica.group
+                {
+                    // The shard is frozen or not yet active, or the replica of the map lags. The
+                    // refusal may also come from a deposed leader that has missed the move.
                     self.suspect_replica(pending.replica);
                     self.ask_for_retry(&mut pending);
                 } else {
@@ -161,20 +175,35 @@ impl Router {
         let key = operation.operation.key();
         let group = self.map.find_shard(key).group;
         let Some(balancer) = self.balancer.as_mut().filter(|_| operation.is_read()) else {
-            return (ReplicaId { group, member: self.leaders.get(&group).copied().unwrap_or(0) }, None);
+            return (
+                ReplicaId {
+                    group,
+                    member: self.leaders.get(&group).copied().unwrap_or(0),
+                },
+                None,
+            );
         };
         let servers = self.layout.servers_of(group);
-        // Retries try each replica in turn, because a policy such as `hash` would choose the same one again.
-        let next =
-            failed.filter(|failed| failed.group == group).map(|failed| self.layout.find_next_replica(failed));
-        let candidates = next.map_or(servers, |next| std::slice::from_ref(&servers[next.member as usize]));
+        // Retries try each replica in turn, because a policy such as `hash` would choose the same
+        // one again.
+        let next = failed
+            .filter(|failed| failed.group == group)
+            .map(|failed| self.layout.find_next_replica(failed));
+        let candidates = next.map_or(servers, |next| {
+            std::slice::from_ref(&servers[next.member as usize])
+        });
         let request = balancer.start_request(candidates, u64::from(key), now, draws);
-        let member = servers.iter().take_while(|server| **server != request.server).count() as u32;
+        let member = servers
+            .iter()
+            .take_while(|server| **server != request.server)
+            .count() as u32;
         (ReplicaId { group, member }, Some(request))
     }
 
     fn follow_redirect(&mut self, pending: &mut PendingOperation, leader: Option<u32>) {
-        match leader.filter(|member| *member != pending.replica.member && pending.redirects < MAX_REDIRECTS) {
+        match leader
+            .filter(|member| *member != pending.replica.member && pending.redirects < MAX_REDIRECTS)
+        {
             Some(member) => {
                 self.leaders.insert(pending.replica.group, member);
                 (pending.replica.member, pending.redirects) = (member, pending.redirects + 1);
@@ -194,21 +223,36 @@ impl Router {
         }
     }
 
-    fn send_operation(&mut self, PendingOperation { replica, operation, .. }: &PendingOperation) {
-        let request = Request::Serve { replica: *replica, operation: *operation };
-        self.outbox.push(RouterOutput::Send { server: self.layout.find_server(*replica), request });
+    fn send_operation(
+        &mut self,
+        PendingOperation {
+            replica, operation, ..
+        }: &PendingOperation,
+    ) {
+        let request = Request::Serve {
+            replica: *replica,
+            operation: *operation,
+        };
+        self.outbox.push(RouterOutput::Send {
+            server: self.layout.find_server(*replica),
+            request,
+        });
     }
 
     fn ask_for_retry(&mut self, pending: &mut PendingOperation) {
         pending.state = RoutingState::Returned;
-        self.outbox.push(RouterOutput::Reply(Reply::Elsewhere(None)));
+        self.outbox
+            .push(RouterOutput::Reply(Reply::Elsewhere(None)));
     }
 
     /// Any replica of the map answers from its own state. An old map only causes another retry.
     fn request_map(&mut self, draws: &mut impl Draw) {
         let servers = self.layout.servers_of(GroupId::MAP);
         let server = servers[draws.below(servers.len() as u64) as usize];
-        self.outbox.push(RouterOutput::Send { server, request: Request::GetMap });
+        self.outbox.push(RouterOutput::Send {
+            server,
+            request: Request::GetMap,
+        });
     }
 
     fn end_balanced_request(&mut self, pending: &mut PendingOperation, now: SimTime) {

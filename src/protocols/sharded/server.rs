@@ -52,23 +52,48 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         ctx: &mut ServerContext<M, G>,
     ) -> Option<Self> {
         let (node, has_monitors) = (ctx.id(), ctx.has_monitors());
-        let find_member = |group| layout.servers_of(group).iter().position(|server| *server == node);
-        let groups = layout.list_data_groups().chain([GroupId::MAP]).filter(|_| boot.kind == BootKind::First);
+        let find_member = |group| {
+            layout
+                .servers_of(group)
+                .iter()
+                .position(|server| *server == node)
+        };
+        let groups = layout
+            .list_data_groups()
+            .chain([GroupId::MAP])
+            .filter(|_| boot.kind == BootKind::First);
         groups
             .filter(|group| find_member(*group).is_some())
             .for_each(|group| ctx.observe(Observation::Hosts(group)));
         let mut host = MemberHost::new(layout.clone(), config.share_heartbeats);
         let map = find_member(GroupId::MAP).map(|member| {
-            let id = ReplicaId { group: GroupId::MAP, member: member as u32 };
-            let mut slot = MemberSlot { id, journal: JournalId(0), heartbeat_timers: Vec::new() };
+            let id = ReplicaId {
+                group: GroupId::MAP,
+                member: member as u32,
+            };
+            let mut slot = MemberSlot {
+                id,
+                journal: JournalId(0),
+                heartbeat_timers: Vec::new(),
+            };
             let boot = take_journal(&mut boot, slot.journal, |record| {
-                if let Either::First(own) = record { Some(own) } else { None }
+                if let Either::First(own) = record {
+                    Some(own)
+                } else {
+                    None
+                }
             });
-            let own =
-                M::create_config(&Config { replicas: config.count_map_replicas(), ..Config::clone(config) });
-            let start =
-                |ctx: &mut Context<M>| M::start_member(&own, ShardMap::new(layout, config), boot, ctx);
-            Member { process: host.run_member(&mut slot, &MemberHost::MAP, ctx, start).0, slot }
+            let own = M::create_config(&Config {
+                replicas: config.count_map_replicas(),
+                ..Config::clone(config)
+            });
+            let start = |ctx: &mut Context<M>| {
+                M::start_member(&own, ShardMap::new(layout, config), boot, ctx)
+            };
+            Member {
+                process: host.run_member(&mut slot, &MemberHost::MAP, ctx, start).0,
+                slot,
+            }
         });
         let mut server = Server {
             config: config.clone(),
@@ -80,20 +105,35 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             queue: VecDeque::new(),
         };
         let own = G::create_config(config);
-        for (group, first) in layout.list_data_groups().filter_map(|group| Some((group, find_member(group)?)))
+        for (group, first) in layout
+            .list_data_groups()
+            .filter_map(|group| Some((group, find_member(group)?)))
         {
-            for member in (0..G::MEMBERS_PER_SERVER).map(|nth| first as u32 + nth * config.replicas) {
+            for member in (0..G::MEMBERS_PER_SERVER).map(|nth| first as u32 + nth * config.replicas)
+            {
                 let journal = JournalId(server.members.len() as u32 + 1);
-                let mut slot =
-                    MemberSlot { id: ReplicaId { group, member }, journal, heartbeat_timers: Vec::new() };
+                let mut slot = MemberSlot {
+                    id: ReplicaId { group, member },
+                    journal,
+                    heartbeat_timers: Vec::new(),
+                };
                 let boot = take_journal(&mut boot, journal, |record| {
-                    if let Either::Second(own) = record { Some(own) } else { None }
+                    if let Either::Second(own) = record {
+                        Some(own)
+                    } else {
+                        None
+                    }
                 });
-                let served =
-                    layout.shards.iter().filter(|(_, owner)| *owner == group).map(|(range, _)| *range);
+                let served = layout
+                    .shards
+                    .iter()
+                    .filter(|(_, owner)| *owner == group)
+                    .map(|(range, _)| *range);
                 let store = ShardStore::new(served, config.bugs, has_monitors);
                 let start = |ctx: &mut Context<G>| G::start_member(&own, store, boot, ctx);
-                let (process, _) = server.host.run_member(&mut slot, &MemberHost::DATA, ctx, start);
+                let (process, _) = server
+                    .host
+                    .run_member(&mut slot, &MemberHost::DATA, ctx, start);
                 server.members.push(Member { slot, process });
                 // The member has applied its committed entries again, and reports their events.
                 server.run_data_member(server.members.len() - 1, ctx, |_, _| {});
@@ -103,7 +143,10 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         if config.share_heartbeats {
             ctx.set_timer(Timer::Heartbeats, config.heartbeat_interval);
         }
-        let has_recovered = server.members.iter().all(|member| member.process.takes_part())
+        let has_recovered = server
+            .members
+            .iter()
+            .all(|member| member.process.takes_part())
             && server.map.iter().all(|member| member.process.takes_part());
         has_recovered.then_some(server)
     }
@@ -118,16 +161,31 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             Message::Group(message) => self.on_group_message(message, ctx),
             Message::Heartbeats(heartbeats) => {
                 self.host.start_batches();
-                heartbeats.iter().for_each(|heartbeat| self.on_group_message(heartbeat.clone(), ctx));
+                heartbeats
+                    .iter()
+                    .for_each(|heartbeat| self.on_group_message(heartbeat.clone(), ctx));
                 for (server, responses) in self.host.finish_batches() {
                     ctx.send(server, Message::HeartbeatResponses(responses.into()));
                 }
             }
             Message::HeartbeatResponses(all) => {
-                all.iter().for_each(|one| self.on_group_message(one.clone(), ctx));
+                all.iter()
+                    .for_each(|one| self.on_group_message(one.clone(), ctx));
             }
-            Message::Request { client, id, request } => {
-                self.on_request(Origin { client, node: Some(from) }, id, request, ctx);
+            Message::Request {
+                client,
+                id,
+                request,
+            } => {
+                self.on_request(
+                    Origin {
+                        client,
+                        node: Some(from),
+                    },
+                    id,
+                    request,
+                    ctx,
+                );
             }
             Message::Response { id, response, .. } => {
                 self.run_controller(ctx, |controller| controller.on_response(from, id, response));
@@ -142,7 +200,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     ) {
         let from = NodeId(from);
         match message {
-            Either::First(message) => self.run_map_member(ctx, |map, ctx| map.on_message(from, message, ctx)),
+            Either::First(message) => {
+                self.run_map_member(ctx, |map, ctx| map.on_message(from, message, ctx))
+            }
             Either::Second(message) => {
                 self.run_data_member(self.find_member(to), ctx, |group, ctx| {
                     group.on_message(from, message, ctx);
@@ -157,11 +217,16 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 self.run_map_member(ctx, |map, ctx| map.on_timer(timer, ctx));
             }
             Timer::Replica(id, Either::Second(timer)) => {
-                self.run_data_member(self.find_member(id), ctx, |group, ctx| group.on_timer(timer, ctx));
+                self.run_data_member(self.find_member(id), ctx, |group, ctx| {
+                    group.on_timer(timer, ctx)
+                });
             }
             Timer::Heartbeats => self.send_shared_heartbeats(ctx),
             Timer::RequestDone => {
-                let request = self.queue.pop_front().expect("the server works on a request");
+                let request = self
+                    .queue
+                    .pop_front()
+                    .expect("the server works on a request");
                 self.start_work_on_request(ctx);
                 self.serve_operation(request, ctx);
             }
@@ -171,8 +236,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
     fn send_shared_heartbeats(&mut self, ctx: &mut ServerContext<M, G>) {
         self.host.start_batches();
-        for timer in
-            self.map.as_mut().map(|map| std::mem::take(&mut map.slot.heartbeat_timers)).unwrap_or_default()
+        for timer in self
+            .map
+            .as_mut()
+            .map(|map| std::mem::take(&mut map.slot.heartbeat_timers))
+            .unwrap_or_default()
         {
             self.run_map_member(ctx, |map, ctx| map.on_timer(timer, ctx));
         }
@@ -196,10 +264,23 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     ) {
         match request {
             Request::Serve { replica, operation } if self.config.request_time.is_zero() => {
-                self.serve_operation(QueuedRequest { origin, id, replica, operation }, ctx);
+                self.serve_operation(
+                    QueuedRequest {
+                        origin,
+                        id,
+                        replica,
+                        operation,
+                    },
+                    ctx,
+                );
             }
             Request::Serve { replica, operation } => {
-                self.queue.push_back(QueuedRequest { origin, id, replica, operation });
+                self.queue.push_back(QueuedRequest {
+                    origin,
+                    id,
+                    replica,
+                    operation,
+                });
                 if self.config.max_queue.is_some() {
                     ctx.observe(Observation::Queued(self.queue.len()));
                 }
@@ -211,7 +292,11 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 self.submit(replica, (origin, id), LogRequest::Propose(command), ctx);
             }
             Request::GetMap => {
-                let map = self.find_map().expect("routers ask only the servers of the map").current.clone();
+                let map = self
+                    .find_map()
+                    .expect("routers ask only the servers of the map")
+                    .current
+                    .clone();
                 send_response(origin, id, Response::Map(map), ctx);
             }
             Request::Route(_) => unreachable!("servers have no router"),
@@ -227,7 +312,12 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
 
     fn serve_operation(
         &mut self,
-        QueuedRequest { origin, id, replica, operation }: QueuedRequest,
+        QueuedRequest {
+            origin,
+            id,
+            replica,
+            operation,
+        }: QueuedRequest,
         ctx: &mut ServerContext<M, G>,
     ) {
         let (key, at) = (operation.operation.key(), self.find_member(replica));
@@ -235,10 +325,19 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
             return self.submit(replica, (origin, id), LogRequest::Read { key }, ctx);
         }
         let process = &mut self.members[at].process;
-        if process.leads().is_some() && process.state_machine().is_some_and(|store| !store.accepts_key(key)) {
+        if process.leads().is_some()
+            && process
+                .state_machine()
+                .is_some_and(|store| !store.accepts_key(key))
+        {
             return send_response(origin, id, Response::Answer(StoreAnswer::WrongGroup), ctx);
         }
-        self.submit(replica, (origin, id), LogRequest::Propose(StoreCommand::Write(operation)), ctx);
+        self.submit(
+            replica,
+            (origin, id),
+            LogRequest::Propose(StoreCommand::Write(operation)),
+            ctx,
+        );
     }
 
     fn submit(
@@ -249,7 +348,9 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         ctx: &mut ServerContext<M, G>,
     ) {
         let at = self.find_member(replica);
-        self.run_data_member(at, ctx, |group, ctx| group.on_request(origin.encode(), id, request, ctx));
+        self.run_data_member(at, ctx, |group, ctx| {
+            group.on_request(origin.encode(), id, request, ctx)
+        });
     }
 
     /// Only the leader of the map executes commands.
@@ -261,12 +362,20 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
                 .choose_arguments(map, &layout, &mut ctx.random())
                 .filter(|command| map.can_execute(*command))
         });
-        let Some(possible) = possible else { return ctx.observe(Observation::Ignored(command)) };
-        self.run_controller(ctx, |controller| controller.outbox.push(ControllerOutput::Propose(possible)));
+        let Some(possible) = possible else {
+            return ctx.observe(Observation::Ignored(command));
+        };
+        self.run_controller(ctx, |controller| {
+            controller.outbox.push(ControllerOutput::Propose(possible))
+        });
     }
 
     pub(super) fn on_durable(&mut self, write: Ticket, ctx: &mut ServerContext<M, G>) {
-        let replica = self.host.writes.remove(&write).expect("each write belongs to a member");
+        let replica = self
+            .host
+            .writes
+            .remove(&write)
+            .expect("each write belongs to a member");
         if replica.group == GroupId::MAP {
             self.run_map_member(ctx, |map, ctx| map.on_durable(write, Ok(()), ctx));
         } else {
@@ -277,17 +386,27 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
     }
 
     pub(super) fn list_members(&self) -> impl Iterator<Item = (ReplicaId, &G)> {
-        self.members.iter().map(|member| (member.slot.id, &member.process))
+        self.members
+            .iter()
+            .map(|member| (member.slot.id, &member.process))
     }
 
     /// Returns the number of groups that this server leads, and the number that it hosts.
     pub(super) fn count_groups(&self) -> [usize; 2] {
-        let led = self.members.iter().filter(|member| member.process.leads().is_some());
-        [led.count(), self.members.len() / G::MEMBERS_PER_SERVER as usize]
+        let led = self
+            .members
+            .iter()
+            .filter(|member| member.process.leads().is_some());
+        [
+            led.count(),
+            self.members.len() / G::MEMBERS_PER_SERVER as usize,
+        ]
     }
 
     fn find_member(&self, id: ReplicaId) -> usize {
-        self.members.binary_search_by_key(&id, |member| member.slot.id).expect("the layout names this server")
+        self.members
+            .binary_search_by_key(&id, |member| member.slot.id)
+            .expect("the layout names this server")
     }
 
     fn find_map(&mut self) -> Option<&ShardMap> {
@@ -304,26 +423,40 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         let Member { slot, process } = &mut self.members[at];
         if self.config.bugs.has_bug(Bug::FreezesOnlyLeader) {
             let is_follower = process.leads().is_none();
-            process.state_machine().into_iter().for_each(|store| store.skips_freeze = is_follower);
+            process
+                .state_machine()
+                .into_iter()
+                .for_each(|store| store.skips_freeze = is_follower);
         }
-        let ((), responses) = self.host.run_member(slot, &MemberHost::DATA, ctx, |ctx| handler(process, ctx));
-        if let Some(events) = process.state_machine().and_then(|store| store.events.as_mut()) {
-            events.drain(..).for_each(|event| ctx.observe(Observation::Store(slot.id.group, event)));
+        let ((), responses) = self
+            .host
+            .run_member(slot, &MemberHost::DATA, ctx, |ctx| handler(process, ctx));
+        if let Some(events) = process
+            .state_machine()
+            .and_then(|store| store.events.as_mut())
+        {
+            events
+                .drain(..)
+                .for_each(|event| ctx.observe(Observation::Store(slot.id.group, event)));
         }
         for (client, id, response) in responses {
             let origin = Origin::decode(client);
             let response = match response {
                 LogResponse::Done(answer) => Response::Answer(answer),
-                LogResponse::NotLeader { leader } => {
-                    Response::NotLeader { leader: leader.map(|leader| leader.0) }
-                }
+                LogResponse::NotLeader { leader } => Response::NotLeader {
+                    leader: leader.map(|leader| leader.0),
+                },
                 LogResponse::Opened(_) | LogResponse::SessionEnded => {
                     unreachable!("clients open no sessions")
                 }
             };
             match response {
-                Response::Answer(StoreAnswer::Frozen { .. }) => ctx.report_moment(&FROZEN, origin.node),
-                Response::Answer(StoreAnswer::Activated) => ctx.report_moment(&ACTIVATED, origin.node),
+                Response::Answer(StoreAnswer::Frozen { .. }) => {
+                    ctx.report_moment(&FROZEN, origin.node)
+                }
+                Response::Answer(StoreAnswer::Activated) => {
+                    ctx.report_moment(&ACTIVATED, origin.node)
+                }
                 _ => {}
             }
             send_response(origin, id, response, ctx);
@@ -336,41 +469,67 @@ impl<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>> Server<M, G> {
         handler: impl FnOnce(&mut M, &mut Context<M>),
     ) {
         let Member { slot, process } = self.map.as_mut().expect("the layout names this server");
-        self.host.run_member(slot, &MemberHost::MAP, ctx, |ctx| handler(process, ctx));
+        self.host
+            .run_member(slot, &MemberHost::MAP, ctx, |ctx| handler(process, ctx));
         self.update_controller(ctx);
     }
 
-    fn run_controller(&mut self, ctx: &mut ServerContext<M, G>, handler: impl FnOnce(&mut Controller)) {
+    fn run_controller(
+        &mut self,
+        ctx: &mut ServerContext<M, G>,
+        handler: impl FnOnce(&mut Controller),
+    ) {
         self.controller.as_mut().map(handler);
         self.update_controller(ctx);
     }
 
     /// Starts or stops the controller, shows it changes of the map, and executes its outputs.
     fn update_controller(&mut self, ctx: &mut ServerContext<M, G>) {
-        let Some(Member { slot, process }) = &mut self.map else { return };
+        let Some(Member { slot, process }) = &mut self.map else {
+            return;
+        };
         loop {
             let term = process.leads();
-            let map = process.state_machine().expect("each member of the map stores the map");
-            self.controller.take_if(|controller| Some(controller.term) != term);
-            if std::mem::replace(&mut self.map_version, map.current.version) != map.current.version {
+            let map = process
+                .state_machine()
+                .expect("each member of the map stores the map");
+            self.controller
+                .take_if(|controller| Some(controller.term) != term);
+            if std::mem::replace(&mut self.map_version, map.current.version) != map.current.version
+            {
                 ctx.observe(Observation::Map(map.current.clone()));
-                self.controller.iter_mut().for_each(|controller| controller.on_map_changed(map));
+                self.controller
+                    .iter_mut()
+                    .for_each(|controller| controller.on_map_changed(map));
             }
             let Some(term) = term else { return };
-            let start = || Controller::new(self.config.clone(), self.host.layout.clone(), term, map);
+            let start =
+                || Controller::new(self.config.clone(), self.host.layout.clone(), term, map);
             let outputs = std::mem::take(&mut self.controller.get_or_insert_with(start).outbox);
             if outputs.is_empty() {
                 return;
             }
             for output in outputs {
                 match output {
-                    ControllerOutput::Send { server, id, request } => {
-                        ctx.send(server, Message::Request { client: Origin::CONTROLLER, id, request });
+                    ControllerOutput::Send {
+                        server,
+                        id,
+                        request,
+                    } => {
+                        ctx.send(
+                            server,
+                            Message::Request {
+                                client: Origin::CONTROLLER,
+                                id,
+                                request,
+                            },
+                        );
                     }
                     ControllerOutput::Propose(command) => {
                         let (client, request) = (Origin::CONTROLLER, LogRequest::Propose(command));
-                        let propose =
-                            |ctx: &mut Context<M>| process.on_request(client, RequestId(0), request, ctx);
+                        let propose = |ctx: &mut Context<M>| {
+                            process.on_request(client, RequestId(0), request, ctx)
+                        };
                         self.host.run_member(slot, &MemberHost::MAP, ctx, propose);
                     }
                     ControllerOutput::SetTimer(id, after) => ctx.set_timer(Timer::Move(id), after),
@@ -388,13 +547,31 @@ fn send_response<M: GroupProtocol<ShardMap>, G: GroupProtocol<ShardStore>>(
     ctx: &mut ServerContext<M, G>,
 ) {
     match node {
-        Some(node) => ctx.send(node, Message::Response { client, id, response }),
+        Some(node) => ctx.send(
+            node,
+            Message::Response {
+                client,
+                id,
+                response,
+            },
+        ),
         None => ctx.reply(client, id, response),
     }
 }
 
 /// Returns the records of `journal` as the default journal of a member.
-fn take_journal<R, Q>(boot: &mut Boot<R>, journal: JournalId, unwrap: fn(R) -> Option<Q>) -> Boot<Q> {
-    let records = boot.take(journal).into_iter().filter_map(|record| record.map(unwrap).transpose());
-    Boot::new(boot.kind, boot.incarnation, vec![(JournalId::default(), records.collect())])
+fn take_journal<R, Q>(
+    boot: &mut Boot<R>,
+    journal: JournalId,
+    unwrap: fn(R) -> Option<Q>,
+) -> Boot<Q> {
+    let records = boot
+        .take(journal)
+        .into_iter()
+        .filter_map(|record| record.map(unwrap).transpose());
+    Boot::new(
+        boot.kind,
+        boot.incarnation,
+        vec![(JournalId::default(), records.collect())],
+    )
 }

@@ -1,7 +1,7 @@
 //! The replicated map, which assigns each shard to a group and records the progress of each move.
 //!
-//! As in MongoDB, a split or merge changes only the map. Before a merge, the second shard moves to the group of the
-//! first shard.
+//! As in MongoDB, a split or merge changes only the map. Before a merge, the second shard moves to
+//! the group of the first shard.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -66,13 +66,23 @@ pub(super) struct ChangeCounts {
 
 impl MapVersion {
     pub(super) fn from_layout(layout: &Layout) -> Self {
-        let shard = |&(range, group)| Shard { range, group, moving: None, destination: None };
-        MapVersion { shards: Arc::new(layout.shards.iter().map(shard).collect()), ..MapVersion::default() }
+        let shard = |&(range, group)| Shard {
+            range,
+            group,
+            moving: None,
+            destination: None,
+        };
+        MapVersion {
+            shards: Arc::new(layout.shards.iter().map(shard).collect()),
+            ..MapVersion::default()
+        }
     }
 
     /// Keys after the last shard belong to the last shard.
     pub(super) fn find_position(&self, key: u32) -> usize {
-        self.shards.partition_point(|shard| shard.range.start <= key) - 1
+        self.shards
+            .partition_point(|shard| shard.range.start <= key)
+            - 1
     }
 
     pub(super) fn find_shard(&self, key: u32) -> &Shard {
@@ -92,18 +102,39 @@ impl fmt::Debug for MapVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const MAX_LISTED: usize = 16;
         write!(f, "version {}", self.version)?;
-        for (at, Shard { range, group, moving, .. }) in self.shards.iter().take(MAX_LISTED).enumerate() {
+        for (
+            at,
+            Shard {
+                range,
+                group,
+                moving,
+                ..
+            },
+        ) in self.shards.iter().take(MAX_LISTED).enumerate()
+        {
             write!(f, "{} {range:?} {group:?}", if at == 0 { ':' } else { ',' })?;
-            if let Some(Move { id, from, to, phase, .. }) = moving {
+            if let Some(Move {
+                id,
+                from,
+                to,
+                phase,
+                ..
+            }) = moving
+            {
                 write!(f, " (move {id:?} from {from:?} to {to:?}: {phase:?})")?;
             }
         }
         let more = self.shards.len().saturating_sub(MAX_LISTED);
-        if more > 0 { write!(f, ", and {more} more shards") } else { Ok(()) }
+        if more > 0 {
+            write!(f, ", and {more} more shards")
+        } else {
+            Ok(())
+        }
     }
 }
 
-/// `key` selects the shard that contains the key. The map ignores a command that is not possible now.
+/// `key` selects the shard that contains the key. The map ignores a command that is not possible
+/// now.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(in crate::protocols) enum MapCommand {
     Move {
@@ -145,7 +176,12 @@ impl ShardMap {
     pub(super) fn new(layout: &Arc<Layout>, config: &Config) -> Self {
         ShardMap {
             current: MapVersion::from_layout(layout),
-            members: layout.shard_placement.servers().iter().map(|group| GroupId(group.id)).collect(),
+            members: layout
+                .shard_placement
+                .servers()
+                .iter()
+                .map(|group| GroupId(group.id))
+                .collect(),
             placement: Some((layout.clone(), Arc::new(layout.shard_placement.clone()))),
             max_moves: config.max_moves as usize,
             bugs: config.bugs,
@@ -162,22 +198,30 @@ impl ShardMap {
         let keys = self.current.shards.last()?.range.end;
         match command {
             MapCommand::Move { key, .. } | MapCommand::Merge { key } if key >= keys => None,
-            MapCommand::Move { key, to } => self.start_move(self.current.find_position(key), to, false),
+            MapCommand::Move { key, to } => {
+                self.start_move(self.current.find_position(key), to, false)
+            }
             MapCommand::Split { key } => self.split_shard(key),
             MapCommand::Merge { key } => {
                 let first = self.current.find_position(key);
                 self.merge_shards(first).or_else(|| {
-                    let shard = Some(self.current.shards[first]).filter(|shard| shard.moving.is_none())?;
+                    let shard =
+                        Some(self.current.shards[first]).filter(|shard| shard.moving.is_none())?;
                     self.start_move(first + 1, shard.group, true)
                 })
             }
             MapCommand::AddGroup(group) => {
-                self.members.insert(self.members.binary_search(&group).err()?, group);
+                self.members
+                    .insert(self.members.binary_search(&group).err()?, group);
                 self.plan_moves()
             }
             MapCommand::RemoveGroup(group) => {
-                self.members
-                    .remove(self.members.binary_search(&group).ok().filter(|_| self.members.len() > 1)?);
+                self.members.remove(
+                    self.members
+                        .binary_search(&group)
+                        .ok()
+                        .filter(|_| self.members.len() > 1)?,
+                );
                 self.plan_moves()
             }
             MapCommand::Commit(id) => self.decide_move(id, MovePhase::Committed),
@@ -191,23 +235,38 @@ impl ShardMap {
     }
 
     fn start_move(&mut self, at: usize, to: GroupId, merges: bool) -> Option<()> {
-        let shard =
-            *self.current.shards.get(at).filter(|shard| shard.moving.is_none() && shard.group != to)?;
+        let shard = *self
+            .current
+            .shards
+            .get(at)
+            .filter(|shard| shard.moving.is_none() && shard.group != to)?;
         self.members.binary_search(&to).ok()?;
         self.last_move.0 += 1;
-        let moving = Move { id: self.last_move, from: shard.group, to, phase: MovePhase::Copying, merges };
+        let moving = Move {
+            id: self.last_move,
+            from: shard.group,
+            to,
+            phase: MovePhase::Copying,
+            merges,
+        };
         self.shards_mut()[at].moving = Some(moving);
         Some(())
     }
 
     fn find_move(&self, id: MoveId) -> Option<(usize, Move)> {
-        let mut moves =
-            self.current.shards.iter().enumerate().filter_map(|(at, shard)| Some((at, shard.moving?)));
+        let mut moves = self
+            .current
+            .shards
+            .iter()
+            .enumerate()
+            .filter_map(|(at, shard)| Some((at, shard.moving?)));
         moves.find(|(_, moving)| moving.id == id)
     }
 
     fn decide_move(&mut self, id: MoveId, phase: MovePhase) -> Option<()> {
-        let (at, moving) = self.find_move(id).filter(|(_, moving)| moving.phase == MovePhase::Copying)?;
+        let (at, moving) = self
+            .find_move(id)
+            .filter(|(_, moving)| moving.phase == MovePhase::Copying)?;
         let shard = &mut self.shards_mut()[at];
         shard.moving = Some(Move { phase, ..moving });
         if phase == MovePhase::Committed {
@@ -221,9 +280,14 @@ impl ShardMap {
     }
 
     fn finish_move(&mut self, id: MoveId) -> Option<()> {
-        let (at, moving) = self.find_move(id).filter(|(_, moving)| moving.phase != MovePhase::Copying)?;
+        let (at, moving) = self
+            .find_move(id)
+            .filter(|(_, moving)| moving.phase != MovePhase::Copying)?;
         let shard = &mut self.shards_mut()[at];
-        (shard.moving, shard.destination) = (None, shard.destination.filter(|group| *group != shard.group));
+        (shard.moving, shard.destination) = (
+            None,
+            shard.destination.filter(|group| *group != shard.group),
+        );
         if moving.merges {
             // The merge fails if the first shard has moved in the meantime.
             at.checked_sub(1).and_then(|first| self.merge_shards(first));
@@ -235,20 +299,30 @@ impl ShardMap {
         let at = self.current.find_position(key);
         let shard = self.current.shards[at];
         let is_inside = shard.range.start < key && key < shard.range.end;
-        (is_inside && (shard.moving.is_none() || self.bugs.has_bug(Bug::SplitsWhileMoving))).then(|| {
-            let shards = self.shards_mut();
-            shards[at].range.end = key;
-            shards.insert(
-                at + 1,
-                Shard { range: KeyRange { start: key, ..shard.range }, moving: None, ..shard },
-            );
-            self.current.totals.splits += 1;
-        })
+        (is_inside && (shard.moving.is_none() || self.bugs.has_bug(Bug::SplitsWhileMoving))).then(
+            || {
+                let shards = self.shards_mut();
+                shards[at].range.end = key;
+                shards.insert(
+                    at + 1,
+                    Shard {
+                        range: KeyRange {
+                            start: key,
+                            ..shard.range
+                        },
+                        moving: None,
+                        ..shard
+                    },
+                );
+                self.current.totals.splits += 1;
+            },
+        )
     }
 
     fn merge_shards(&mut self, at: usize) -> Option<()> {
         let (first, second) = (self.current.shards[at], *self.current.shards.get(at + 1)?);
-        let is_same_group = first.group == second.group || self.bugs.has_bug(Bug::MergesAcrossGroups);
+        let is_same_group =
+            first.group == second.group || self.bugs.has_bug(Bug::MergesAcrossGroups);
         (is_same_group && first.moving.is_none() && second.moving.is_none()).then(|| {
             let shards = self.shards_mut();
             (shards[at].range.end, shards[at].destination) =
@@ -261,20 +335,36 @@ impl ShardMap {
     /// Each shard goes to the group of the initial shard that contains its first key.
     fn plan_moves(&mut self) -> Option<()> {
         let (layout, placement) = self.placement.as_mut()?;
-        let groups = self.members.iter().map(|group| Server::new(group.0)).collect();
+        let groups = self
+            .members
+            .iter()
+            .map(|group| Server::new(group.0))
+            .collect();
         *placement = Arc::new(placement.with_servers(groups));
         for shard in Arc::make_mut(&mut self.current.shards) {
-            let initial = layout.shards.partition_point(|(range, _)| range.start <= shard.range.start) - 1;
+            let initial = layout
+                .shards
+                .partition_point(|(range, _)| range.start <= shard.range.start)
+                - 1;
             let group = GroupId(placement.find_server(initial as u64));
-            shard.destination = Some(group).filter(|group| *group != shard.group || shard.moving.is_some());
+            shard.destination =
+                Some(group).filter(|group| *group != shard.group || shard.moving.is_some());
         }
         Some(())
     }
 
     fn start_planned_moves(&mut self) {
-        let mut moves = self.current.shards.iter().filter(|shard| shard.moving.is_some()).count();
+        let mut moves = self
+            .current
+            .shards
+            .iter()
+            .filter(|shard| shard.moving.is_some())
+            .count();
         for at in 0..self.current.shards.len() {
-            if let Some(to) = self.current.shards[at].destination.filter(|_| moves < self.max_moves) {
+            if let Some(to) = self.current.shards[at]
+                .destination
+                .filter(|_| moves < self.max_moves)
+            {
                 moves += usize::from(self.start_move(at, to, false).is_some());
             }
         }

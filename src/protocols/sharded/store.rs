@@ -5,11 +5,11 @@
 //!  new group:  Absent ─── Import ──▶ Importing ─ Activate ─▶ Serving   rollback: Discard
 //! ```
 //!
-//! Commands can arrive twice or late, also from a deposed controller. Each range therefore remembers the latest
-//! step of the latest move, and the group rejects commands of earlier steps.
+//! Commands can arrive twice or late, also from a deposed controller. Each range therefore
+//! remembers the latest step of the latest move, and the group rejects commands of earlier steps.
 //!
-//! Client sessions are stored with each key. So they move, split and merge with the data, like the retryable
-//! writes of MongoDB.
+//! Client sessions are stored with each key. So they move, split and merge with the data, like the
+//! retryable writes of MongoDB.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -59,7 +59,8 @@ pub(in crate::protocols) struct Row {
     value: Option<i64>,
     /// Counts the writes and compare-and-sets of the key, in all groups.
     revision: u64,
-    /// The latest sequence number and answer of each session that has written the key, sorted by session.
+    /// The latest sequence number and answer of each session that has written the key, sorted by
+    /// session.
     sessions: Vec<(u32, u32, Answer)>,
     /// The sum of the hashes of `sessions`.
     session_digest: u64,
@@ -128,7 +129,8 @@ pub(in crate::protocols) enum StoreAnswer {
     Done(Answer),
     /// The group does not serve the key.
     WrongGroup,
-    /// `next` is the first key of the remaining rows. `position` is the number of commands that the group applied.
+    /// `next` is the first key of the remaining rows. `position` is the number of commands that the
+    /// group applied.
     Exported {
         rows: Rows,
         next: Option<u32>,
@@ -150,7 +152,9 @@ const ROW_BYTES: u32 = 21;
 const SESSION_BYTES: u32 = 9;
 
 fn count_row_bytes(rows: &[(u32, Row)]) -> u32 {
-    rows.iter().fold(0, |bytes: u32, (_, row)| bytes.saturating_add(row.count_bytes()))
+    rows.iter().fold(0, |bytes: u32, (_, row)| {
+        bytes.saturating_add(row.count_bytes())
+    })
 }
 
 payload_sizes! { StoreCommand:
@@ -169,9 +173,15 @@ payload_sizes! { StoreAnswer:
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum StoreEvent {
     /// A write or compare-and-set changed a row.
-    Wrote { position: u64, key: u32, revision: u64, digest: u64 },
-    /// A step of a move changed the state of `range`. `served` lists all ranges that the group now serves. If the
-    /// group serves `range`, `rows` has the key, the revision and the digest of each row in the range.
+    Wrote {
+        position: u64,
+        key: u32,
+        revision: u64,
+        digest: u64,
+    },
+    /// A step of a move changed the state of `range`. `served` lists all ranges that the group now
+    /// serves. If the group serves `range`, `rows` has the key, the revision and the digest of each
+    /// row in the range.
     Stepped {
         position: u64,
         id: MoveId,
@@ -183,14 +193,23 @@ pub(super) enum StoreEvent {
 }
 
 impl ShardStore {
-    pub(super) fn new(served: impl Iterator<Item = KeyRange>, bugs: Bugs, has_monitors: bool) -> Self {
-        let mut store =
-            ShardStore { bugs, events: has_monitors.then(Vec::new), ..ShardStore::create_empty(0, true) };
-        served.for_each(|range| store.set_range_state(range, Stamp::default(), RangeState::Serving));
+    pub(super) fn new(
+        served: impl Iterator<Item = KeyRange>,
+        bugs: Bugs,
+        has_monitors: bool,
+    ) -> Self {
+        let mut store = ShardStore {
+            bugs,
+            events: has_monitors.then(Vec::new),
+            ..ShardStore::create_empty(0, true)
+        };
+        served
+            .for_each(|range| store.set_range_state(range, Stamp::default(), RangeState::Serving));
         store
     }
 
-    /// A leader uses this function to reject writes early. The log entry of a write can still follow a `Freeze`.
+    /// A leader uses this function to reject writes early. The log entry of a write can still
+    /// follow a `Freeze`.
     pub(super) fn accepts_key(&self, key: u32) -> bool {
         self.find_range_state(key).1 == RangeState::Serving || self.bugs.has_bug(Bug::ObeysOldMap)
     }
@@ -198,7 +217,10 @@ impl ShardStore {
     /// Of all groups, the group with the highest rank has the row that clients get next.
     pub(super) fn rank_claim(&self, key: u32) -> (bool, u64) {
         let is_serving = self.find_range_state(key).1 == RangeState::Serving;
-        (is_serving, self.rows.get(&key).map_or(0, |row| row.revision))
+        (
+            is_serving,
+            self.rows.get(&key).map_or(0, |row| row.revision),
+        )
     }
 
     pub(super) fn find_lineage(&self, key: u32) -> Option<&Lineage> {
@@ -206,13 +228,22 @@ impl ShardStore {
     }
 
     fn find_range_state(&self, key: u32) -> (Stamp, RangeState) {
-        *self.ranges.range(..=key).next_back().expect("the first range starts at key 0").1
+        *self
+            .ranges
+            .range(..=key)
+            .next_back()
+            .expect("the first range starts at key 0")
+            .1
     }
 
     /// Returns `None` if the client has already sent a later write to the key.
     fn write(
         &mut self,
-        SessionOperation { session, sequence, operation }: SessionOperation,
+        SessionOperation {
+            session,
+            sequence,
+            operation,
+        }: SessionOperation,
     ) -> Option<StoreAnswer> {
         let key = operation.key();
         if !self.accepts_key(key) && !self.bugs.has_bug(Bug::ChecksOwnerOnArrival) {
@@ -220,8 +251,10 @@ impl ShardStore {
         }
         let row = self.rows.entry(key).or_default();
         let found = row.sessions.binary_search_by_key(&session, |(id, ..)| *id);
-        if let Some((_, latest, answer)) =
-            found.ok().map(|at| row.sessions[at]).filter(|one| one.1 >= sequence)
+        if let Some((_, latest, answer)) = found
+            .ok()
+            .map(|at| row.sessions[at])
+            .filter(|one| one.1 >= sequence)
         {
             return (latest == sequence).then_some(StoreAnswer::Done(answer));
         }
@@ -239,16 +272,31 @@ impl ShardStore {
         (row.revision, row.changed_at) = (row.revision + 1, self.position);
         let (position, revision, digest) = (self.position, row.revision, row.digest(key));
         self.digests[1] = self.digests[1].wrapping_sub(before).wrapping_add(digest);
-        self.events
-            .iter_mut()
-            .for_each(|all| all.push(StoreEvent::Wrote { position, key, revision, digest }));
+        self.events.iter_mut().for_each(|all| {
+            all.push(StoreEvent::Wrote {
+                position,
+                key,
+                revision,
+                digest,
+            })
+        });
         Some(StoreAnswer::Done(answer))
     }
 
     fn export_rows(&self, range: KeyRange, since: u64, max: u32) -> (Rows, Option<u32>) {
-        let mut changed = self.rows.range(range.keys()).filter(|(_, row)| row.changed_at > since);
+        let mut changed = self
+            .rows
+            .range(range.keys())
+            .filter(|(_, row)| row.changed_at > since);
         let copy = |(key, row): (&u32, &Row)| match self.bugs.has_bug(Bug::DropsSessions) {
-            true => (*key, Row { sessions: Vec::new(), session_digest: 0, ..row.clone() }),
+            true => (
+                *key,
+                Row {
+                    sessions: Vec::new(),
+                    session_digest: 0,
+                    ..row.clone()
+                },
+            ),
             false => (*key, row.clone()),
         };
         let rows = changed.by_ref().take(max as usize).map(copy).collect();
@@ -260,24 +308,36 @@ impl ShardStore {
         for (key, new) in rows {
             let row = self.rows.entry(*key).or_default();
             if new.revision > row.revision {
-                self.digests[1] =
-                    self.digests[1].wrapping_sub(row.digest(*key)).wrapping_add(new.digest(*key));
-                *row = Row { changed_at: self.position, ..new.clone() };
+                self.digests[1] = self.digests[1]
+                    .wrapping_sub(row.digest(*key))
+                    .wrapping_add(new.digest(*key));
+                *row = Row {
+                    changed_at: self.position,
+                    ..new.clone()
+                };
             }
         }
     }
 
     /// Returns false if a key of the range has a later stamp.
     fn take_step(&mut self, range: KeyRange, stamp: Stamp, state: RangeState) -> bool {
-        let others = self.ranges.range(range.keys()).filter(|_| !self.bugs.has_bug(Bug::IgnoresOverlap));
-        let mut stamps = others.map(|(_, (stamp, _))| *stamp).chain([self.find_range_state(range.start).0]);
+        let others = self
+            .ranges
+            .range(range.keys())
+            .filter(|_| !self.bugs.has_bug(Bug::IgnoresOverlap));
+        let mut stamps = others
+            .map(|(_, (stamp, _))| *stamp)
+            .chain([self.find_range_state(range.start).0]);
         if stamps.any(|known| known > stamp) {
             return false;
         }
         self.set_range_state(range, stamp, state);
         if state == RangeState::Absent {
             let keys: Vec<u32> = self.rows.range(range.keys()).map(|(key, _)| *key).collect();
-            for (key, row) in keys.into_iter().filter_map(|key| self.rows.remove_entry(&key)) {
+            for (key, row) in keys
+                .into_iter()
+                .filter_map(|key| self.rows.remove_entry(&key))
+            {
                 self.digests[1] = self.digests[1].wrapping_sub(row.digest(key));
             }
         }
@@ -287,8 +347,15 @@ impl ShardStore {
 
     fn set_range_state(&mut self, range: KeyRange, stamp: Stamp, state: RangeState) {
         let after = self.find_range_state(range.end);
-        let starts: Vec<u32> = self.ranges.range(range.start..=range.end).map(|(start, _)| *start).collect();
-        for old in starts.into_iter().filter_map(|start| self.ranges.remove_entry(&start)) {
+        let starts: Vec<u32> = self
+            .ranges
+            .range(range.start..=range.end)
+            .map(|(start, _)| *start)
+            .collect();
+        for old in starts
+            .into_iter()
+            .filter_map(|start| self.ranges.remove_entry(&start))
+        {
             self.digests[0] = self.digests[0].wrapping_sub(hash_value(&old));
         }
         for new in [(range.start, (stamp, state)), (range.end, after)] {
@@ -300,15 +367,32 @@ impl ShardStore {
     fn list_ranges(&self, wanted: RangeState) -> impl Iterator<Item = KeyRange> {
         let pairs = self.ranges.iter().zip(self.ranges.keys().skip(1));
         let found = pairs.filter(move |((_, (_, state)), _)| *state == wanted);
-        found.map(|((start, _), end)| KeyRange { start: *start, end: *end })
+        found.map(|((start, _), end)| KeyRange {
+            start: *start,
+            end: *end,
+        })
     }
 
     fn report_step(&mut self, id: MoveId, range: KeyRange, state: RangeState) {
-        let Some(mut events) = self.events.take() else { return };
-        let rows = self.rows.range(range.keys()).take_while(|_| state == RangeState::Serving);
-        let rows = rows.map(|(key, row)| (*key, row.revision, row.digest(*key))).collect();
+        let Some(mut events) = self.events.take() else {
+            return;
+        };
+        let rows = self
+            .rows
+            .range(range.keys())
+            .take_while(|_| state == RangeState::Serving);
+        let rows = rows
+            .map(|(key, row)| (*key, row.revision, row.digest(*key)))
+            .collect();
         let served = self.list_ranges(RangeState::Serving).collect();
-        events.push(StoreEvent::Stepped { position: self.position, id, range, state, served, rows });
+        events.push(StoreEvent::Stepped {
+            position: self.position,
+            id,
+            range,
+            state,
+            served,
+            rows,
+        });
         self.events = Some(events);
     }
 
@@ -319,21 +403,32 @@ impl ShardStore {
             StoreCommand::Write(_) | StoreCommand::Export { .. } => {
                 unreachable!("these commands change no range")
             }
-            StoreCommand::Import { id, range, ref rows } => {
-                self.take_step(range, first(id), Importing).then(|| {
-                    self.import_rows(rows);
-                    StoreAnswer::Imported
-                })
-            }
-            StoreCommand::Freeze { id, range, since, max } => self
-                .take_step(range, first(id), if self.skips_freeze { Serving } else { Frozen })
+            StoreCommand::Import {
+                id,
+                range,
+                ref rows,
+            } => self.take_step(range, first(id), Importing).then(|| {
+                self.import_rows(rows);
+                StoreAnswer::Imported
+            }),
+            StoreCommand::Freeze {
+                id,
+                range,
+                since,
+                max,
+            } => self
+                .take_step(
+                    range,
+                    first(id),
+                    if self.skips_freeze { Serving } else { Frozen },
+                )
                 .then(|| {
                     let (rows, next) = self.export_rows(range, since, max);
                     StoreAnswer::Frozen { rows, next }
                 }),
-            StoreCommand::Activate { id, range } => {
-                self.take_step(range, last(id), Serving).then_some(StoreAnswer::Activated)
-            }
+            StoreCommand::Activate { id, range } => self
+                .take_step(range, last(id), Serving)
+                .then_some(StoreAnswer::Activated),
             StoreCommand::Unfreeze { id, range } => {
                 let (current, state) = self.find_range_state(range.start);
                 let ignores_id =
@@ -341,9 +436,9 @@ impl ShardStore {
                 self.take_step(range, if ignores_id { current } else { last(id) }, Serving)
                     .then_some(StoreAnswer::Ended)
             }
-            StoreCommand::Release { id, range } | StoreCommand::Discard { id, range } => {
-                self.take_step(range, last(id), Absent).then_some(StoreAnswer::Ended)
-            }
+            StoreCommand::Release { id, range } | StoreCommand::Discard { id, range } => self
+                .take_step(range, last(id), Absent)
+                .then_some(StoreAnswer::Ended),
         }
     }
 }
@@ -354,7 +449,11 @@ impl StateMachine for ShardStore {
 
     fn create_empty(_: usize, _: bool) -> Self {
         let first = (0, (Stamp::default(), RangeState::Absent));
-        ShardStore { ranges: [first].into(), digests: [hash_value(&first), 0], ..ShardStore::default() }
+        ShardStore {
+            ranges: [first].into(),
+            digests: [hash_value(&first), 0],
+            ..ShardStore::default()
+        }
     }
 
     fn apply(&mut self, command: &StoreCommand) -> Option<LogResponse<StoreAnswer>> {
@@ -363,7 +462,11 @@ impl StateMachine for ShardStore {
             StoreCommand::Write(write) => self.write(write)?,
             StoreCommand::Export { range, since, max } => {
                 let (rows, next) = self.export_rows(range, since, max);
-                StoreAnswer::Exported { rows, next, position: self.position }
+                StoreAnswer::Exported {
+                    rows,
+                    next,
+                    position: self.position,
+                }
             }
             _ => self.apply_step(command).unwrap_or(StoreAnswer::Outdated),
         }))
@@ -384,16 +487,25 @@ impl StateMachine for ShardStore {
 
     fn size(&self) -> u64 {
         self.ranges.len() as u64 * 14
-            + self.rows.values().map(|row| u64::from(row.count_bytes())).sum::<u64>()
+            + self
+                .rows
+                .values()
+                .map(|row| u64::from(row.count_bytes()))
+                .sum::<u64>()
     }
 
     fn create_snapshot(&self) -> Self {
         let mut snapshot = self.clone();
         snapshot.events.iter_mut().for_each(Vec::clear);
-        for range in
-            self.list_ranges(RangeState::Frozen).filter(|_| self.bugs.has_bug(Bug::SnapshotForgetsFreeze))
+        for range in self
+            .list_ranges(RangeState::Frozen)
+            .filter(|_| self.bugs.has_bug(Bug::SnapshotForgetsFreeze))
         {
-            snapshot.set_range_state(range, self.find_range_state(range.start).0, RangeState::Serving);
+            snapshot.set_range_state(
+                range,
+                self.find_range_state(range.start).0,
+                RangeState::Serving,
+            );
         }
         snapshot
     }
@@ -403,7 +515,10 @@ impl Row {
     fn execute(&mut self, operation: Operation) -> Answer {
         match operation {
             Operation::Cas { old, .. } if self.value != Some(old) => Answer::CasFailed,
-            Operation::Write { key, value } | Operation::Cas { key, new: value, .. } => {
+            Operation::Write { key, value }
+            | Operation::Cas {
+                key, new: value, ..
+            } => {
                 self.value = Some(value);
                 self.lineage.add_write(key, value);
                 Answer::Written
@@ -430,7 +545,16 @@ impl Row {
 
 impl fmt::Debug for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Row { value, revision, sessions, .. } = self;
-        write!(f, "Row {{ value: {value:?}, revision: {revision}, sessions: {} }}", sessions.len())
+        let Row {
+            value,
+            revision,
+            sessions,
+            ..
+        } = self;
+        write!(
+            f,
+            "Row {{ value: {value:?}, revision: {revision}, sessions: {} }}",
+            sessions.len()
+        )
     }
 }

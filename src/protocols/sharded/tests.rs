@@ -1,4 +1,5 @@
-//! Tests of the state machines, the router and the invariants. `tests/sharded.rs` tests whole clusters.
+//! Tests of the state machines, the router and the invariants. `tests/sharded.rs` tests whole
+//! clusters.
 
 use std::sync::Arc;
 
@@ -17,12 +18,19 @@ use crate::replication::{LogResponse, StateMachine};
 use crate::workload::{Answer, Operation, Reply};
 
 const KEYS: u32 = 12;
-const ALL_KEYS: KeyRange = KeyRange { start: 0, end: KEYS };
+const ALL_KEYS: KeyRange = KeyRange {
+    start: 0,
+    end: KEYS,
+};
 
 /// Three groups on three servers have the shards `0..4`, `4..8` and `8..12`.
 fn create_map() -> (Arc<Layout>, ShardMap) {
     let config = Config::from_settings(&Settings::default(), 3, &[]);
-    let layout = Arc::new(Layout::new(&config, (0..3).map(Server::new).collect(), KEYS));
+    let layout = Arc::new(Layout::new(
+        &config,
+        (0..3).map(Server::new).collect(),
+        KEYS,
+    ));
     (layout.clone(), ShardMap::new(&layout, &config))
 }
 
@@ -31,49 +39,94 @@ fn create_store(served: Option<KeyRange>) -> ShardStore {
 }
 
 fn apply(store: &mut ShardStore, command: &StoreCommand) -> StoreAnswer {
-    let Some(LogResponse::Done(answer)) = store.apply(command) else { panic!("{command:?} has no answer") };
+    let Some(LogResponse::Done(answer)) = store.apply(command) else {
+        panic!("{command:?} has no answer")
+    };
     answer
 }
 
 fn create_write(sequence: u32, key: u32, value: i64) -> StoreCommand {
-    StoreCommand::Write(SessionOperation { session: 7, sequence, operation: Operation::Write { key, value } })
+    StoreCommand::Write(SessionOperation {
+        session: 7,
+        sequence,
+        operation: Operation::Write { key, value },
+    })
 }
 
 fn export_rows(store: &mut ShardStore) -> (Rows, u64) {
-    match apply(store, &StoreCommand::Export { range: ALL_KEYS, since: 0, max: KEYS }) {
-        StoreAnswer::Exported { rows, next: None, position } => (rows, position),
+    match apply(
+        store,
+        &StoreCommand::Export {
+            range: ALL_KEYS,
+            since: 0,
+            max: KEYS,
+        },
+    ) {
+        StoreAnswer::Exported {
+            rows,
+            next: None,
+            position,
+        } => (rows, position),
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
 fn move_keeps_late_writes_and_sessions() {
-    let (mut old, mut new, id, range) =
-        (create_store(Some(ALL_KEYS)), create_store(None), MoveId(1), ALL_KEYS);
+    let (mut old, mut new, id, range) = (
+        create_store(Some(ALL_KEYS)),
+        create_store(None),
+        MoveId(1),
+        ALL_KEYS,
+    );
     apply(&mut old, &create_write(1, 0, 10));
     apply(&mut old, &create_write(2, 1, 11));
     let (first_rows, since) = export_rows(&mut old);
-    let operation = Operation::Cas { key: 1, old: 11, new: 12 };
-    let cas = StoreCommand::Write(SessionOperation { session: 7, sequence: 3, operation });
+    let operation = Operation::Cas {
+        key: 1,
+        old: 11,
+        new: 12,
+    };
+    let cas = StoreCommand::Write(SessionOperation {
+        session: 7,
+        sequence: 3,
+        operation,
+    });
     apply(&mut old, &cas);
-    let StoreAnswer::Frozen { rows, .. } =
-        apply(&mut old, &StoreCommand::Freeze { id, range, since, max: KEYS })
-    else {
+    let StoreAnswer::Frozen { rows, .. } = apply(
+        &mut old,
+        &StoreCommand::Freeze {
+            id,
+            range,
+            since,
+            max: KEYS,
+        },
+    ) else {
         panic!("the freeze was refused")
     };
     assert_eq!(rows.len(), 1, "only the changed row is copied again");
-    assert_eq!(apply(&mut old, &create_write(4, 0, 13)), StoreAnswer::WrongGroup);
+    assert_eq!(
+        apply(&mut old, &create_write(4, 0, 13)),
+        StoreAnswer::WrongGroup
+    );
     // The imports arrive in the wrong order.
     for rows in [rows, first_rows] {
         apply(&mut new, &StoreCommand::Import { id, range, rows });
     }
-    assert_eq!([old.read(1), new.read(1)], [StoreAnswer::WrongGroup, StoreAnswer::WrongGroup]);
+    assert_eq!(
+        [old.read(1), new.read(1)],
+        [StoreAnswer::WrongGroup, StoreAnswer::WrongGroup]
+    );
     apply(&mut new, &StoreCommand::Activate { id, range });
     assert_eq!(
         [0, 1].map(|key| new.read(key)),
         [10, 12].map(|value| StoreAnswer::Done(Answer::Value(Some(value))))
     );
-    assert_eq!(apply(&mut new, &cas), StoreAnswer::Done(Answer::Written), "a retry gets the first answer");
+    assert_eq!(
+        apply(&mut new, &cas),
+        StoreAnswer::Done(Answer::Written),
+        "a retry gets the first answer"
+    );
     apply(&mut old, &StoreCommand::Release { id, range });
     assert!(export_rows(&mut old).0.is_empty());
 }
@@ -84,11 +137,33 @@ fn ranges_act_like_single_keys(steps: Vec<(u8, u8, u8, u8)>) -> bool {
     let mut keys = [((0, false), true); KEYS as usize];
     steps.into_iter().all(|(kind, id, one, other)| {
         let [one, other] = [one, other].map(|key| u32::from(key) % KEYS);
-        let (id, range) =
-            (MoveId(u32::from(id % 16) + 1), KeyRange { start: one.min(other), end: one.max(other) + 1 });
+        let (id, range) = (
+            MoveId(u32::from(id % 16) + 1),
+            KeyRange {
+                start: one.min(other),
+                end: one.max(other) + 1,
+            },
+        );
         let (command, is_final, serves) = match kind % 6 {
-            0 => (StoreCommand::Import { id, range, rows: Rows::default() }, false, false),
-            1 => (StoreCommand::Freeze { id, range, since: 0, max: 1 }, false, false),
+            0 => (
+                StoreCommand::Import {
+                    id,
+                    range,
+                    rows: Rows::default(),
+                },
+                false,
+                false,
+            ),
+            1 => (
+                StoreCommand::Freeze {
+                    id,
+                    range,
+                    since: 0,
+                    max: 1,
+                },
+                false,
+                false,
+            ),
             2 => (StoreCommand::Activate { id, range }, true, true),
             3 => (StoreCommand::Unfreeze { id, range }, true, true),
             4 => (StoreCommand::Release { id, range }, true, false),
@@ -100,7 +175,9 @@ fn ranges_act_like_single_keys(steps: Vec<(u8, u8, u8, u8)>) -> bool {
             affected.fill(((id.0, is_final), serves));
         }
         (apply(&mut store, &command) == StoreAnswer::Outdated) == is_outdated
-            && (0..).zip(keys).all(|(key, (_, serves))| store.accepts_key(key) == serves)
+            && (0..)
+                .zip(keys)
+                .all(|(key, (_, serves))| store.accepts_key(key) == serves)
     })
 }
 
@@ -110,11 +187,17 @@ fn store_rejects_exactly_the_outdated_steps() {
 }
 
 fn list_shards(map: &ShardMap) -> Vec<(u32, u32)> {
-    map.current.shards.iter().map(|shard| (shard.range.start, shard.group.0)).collect()
+    map.current
+        .shards
+        .iter()
+        .map(|shard| (shard.range.start, shard.group.0))
+        .collect()
 }
 
 fn apply_all(map: &mut ShardMap, commands: &[MapCommand]) {
-    commands.iter().for_each(|command| assert_eq!(map.apply(command), None));
+    commands
+        .iter()
+        .for_each(|command| assert_eq!(map.apply(command), None));
 }
 
 #[test]
@@ -123,12 +206,31 @@ fn map_decides_each_move_once() {
     let (_, mut map) = create_map();
     apply_all(
         &mut map,
-        &[Move { key: 1, to: GroupId(2) }, Finish(MoveId(1)), Abort(MoveId(1)), Commit(MoveId(1))],
+        &[
+            Move {
+                key: 1,
+                to: GroupId(2),
+            },
+            Finish(MoveId(1)),
+            Abort(MoveId(1)),
+            Commit(MoveId(1)),
+        ],
     );
-    assert_eq!(map.current.shards[0].moving.map(|moving| moving.phase), Some(MovePhase::Aborted));
+    assert_eq!(
+        map.current.shards[0].moving.map(|moving| moving.phase),
+        Some(MovePhase::Aborted)
+    );
     apply_all(
         &mut map,
-        &[Finish(MoveId(1)), Move { key: 1, to: GroupId(1) }, Commit(MoveId(2)), Abort(MoveId(2))],
+        &[
+            Finish(MoveId(1)),
+            Move {
+                key: 1,
+                to: GroupId(1),
+            },
+            Commit(MoveId(2)),
+            Abort(MoveId(2)),
+        ],
     );
     assert_eq!(list_shards(&map), [(0, 1), (4, 1), (8, 2)]);
 }
@@ -138,10 +240,21 @@ fn merge_first_moves_the_second_shard() {
     let (_, mut map) = create_map();
     apply_all(
         &mut map,
-        &[MapCommand::Merge { key: 0 }, MapCommand::Split { key: 6 }, MapCommand::Split { key: 10 }],
+        &[
+            MapCommand::Merge { key: 0 },
+            MapCommand::Split { key: 6 },
+            MapCommand::Split { key: 10 },
+        ],
     );
-    assert_eq!(list_shards(&map), [(0, 0), (4, 1), (8, 2), (10, 2)], "a moving shard does not split");
-    apply_all(&mut map, &[MapCommand::Commit(MoveId(1)), MapCommand::Finish(MoveId(1))]);
+    assert_eq!(
+        list_shards(&map),
+        [(0, 0), (4, 1), (8, 2), (10, 2)],
+        "a moving shard does not split"
+    );
+    apply_all(
+        &mut map,
+        &[MapCommand::Commit(MoveId(1)), MapCommand::Finish(MoveId(1))],
+    );
     assert_eq!(list_shards(&map), [(0, 0), (8, 2), (10, 2)]);
 }
 
@@ -149,10 +262,21 @@ fn merge_first_moves_the_second_shard() {
 fn planned_move_is_repeated_after_a_rollback() {
     use MapCommand::{Abort, Commit, Finish, RemoveGroup};
     let (_, mut map) = create_map();
-    apply_all(&mut map, &[RemoveGroup(GroupId(1)), Abort(MoveId(1)), Finish(MoveId(1))]);
+    apply_all(
+        &mut map,
+        &[RemoveGroup(GroupId(1)), Abort(MoveId(1)), Finish(MoveId(1))],
+    );
     apply_all(&mut map, &[Commit(MoveId(2)), Finish(MoveId(2))]);
-    assert!(map.current.shards.iter().all(|shard| shard.group != GroupId(1) && shard.moving.is_none()));
-    apply_all(&mut map, &[RemoveGroup(GroupId(0)), RemoveGroup(GroupId(2))]);
+    assert!(
+        map.current
+            .shards
+            .iter()
+            .all(|shard| shard.group != GroupId(1) && shard.moving.is_none())
+    );
+    apply_all(
+        &mut map,
+        &[RemoveGroup(GroupId(0)), RemoveGroup(GroupId(2))],
+    );
     assert_eq!(map.members, [GroupId(2)], "the last group stays");
 }
 
@@ -162,22 +286,57 @@ fn router_fetches_the_map_after_a_refusal() {
     let mut router = Router::new(layout.clone(), map.current.clone(), None);
     let mut draws = RandomStream::new(Seed(1), RandomStreamId::Node(NodeId(0)));
     let (request, now) = ((ClientId(0), RequestId(1)), SimTime::ZERO);
-    let operation = SessionOperation { session: 0, sequence: 1, operation: Operation::Read { key: 0 } };
+    let operation = SessionOperation {
+        session: 0,
+        sequence: 1,
+        operation: Operation::Read { key: 0 },
+    };
     router.on_operation(request, operation, now, &mut draws);
     let mut respond = |router: &mut Router, response| {
-        let Some(RouterOutput::Send { server, request: sent }) = router.outbox.pop() else {
+        let Some(RouterOutput::Send {
+            server,
+            request: sent,
+        }) = router.outbox.pop()
+        else {
             panic!("no request")
         };
         router.on_response(server, request, &response, now, &mut draws);
-        if let Request::Serve { replica, .. } = sent { replica.group } else { GroupId::MAP }
+        if let Request::Serve { replica, .. } = sent {
+            replica.group
+        } else {
+            GroupId::MAP
+        }
     };
-    apply_all(&mut map, &[MapCommand::Move { key: 0, to: GroupId(2) }, MapCommand::Commit(MoveId(1))]);
-    let (refusal, old_map) = (Response::Answer(StoreAnswer::WrongGroup), MapVersion::from_layout(&layout));
-    let responses = [refusal.clone(), Response::Map(map.current), refusal, Response::Map(old_map)];
+    apply_all(
+        &mut map,
+        &[
+            MapCommand::Move {
+                key: 0,
+                to: GroupId(2),
+            },
+            MapCommand::Commit(MoveId(1)),
+        ],
+    );
+    let (refusal, old_map) = (
+        Response::Answer(StoreAnswer::WrongGroup),
+        MapVersion::from_layout(&layout),
+    );
+    let responses = [
+        refusal.clone(),
+        Response::Map(map.current),
+        refusal,
+        Response::Map(old_map),
+    ];
     let receivers = responses.map(|response| respond(&mut router, response));
-    assert_eq!(receivers, [GroupId(0), GroupId::MAP, GroupId(2), GroupId::MAP]);
+    assert_eq!(
+        receivers,
+        [GroupId(0), GroupId::MAP, GroupId(2), GroupId::MAP]
+    );
     assert!(
-        matches!(router.outbox[..], [RouterOutput::Reply(Reply::Elsewhere(None))]),
+        matches!(
+            router.outbox[..],
+            [RouterOutput::Reply(Reply::Elsewhere(None))]
+        ),
         "the older map is ignored"
     );
 }
@@ -191,20 +350,39 @@ fn gap_in_the_map_is_a_violation() {
             &self.0
         }
     }
-    let (layout, ShardMap { current: mut map, .. }) = create_map();
-    let (mut invariants, mut found) =
-        (ShardInvariants::new(&layout, map.clone()), Found(Violations::default()));
+    let (
+        layout,
+        ShardMap {
+            current: mut map, ..
+        },
+    ) = create_map();
+    let (mut invariants, mut found) = (
+        ShardInvariants::new(&layout, map.clone()),
+        Found(Violations::default()),
+    );
     Arc::make_mut(&mut map.shards).remove(1);
-    invariants.on_map(SimTime::ZERO, &MapVersion { version: 1, ..map }, &mut found.0);
+    invariants.on_map(
+        SimTime::ZERO,
+        &MapVersion { version: 1, ..map },
+        &mut found.0,
+    );
     let detail = &found.violation(MAP_CONSISTENCY.name).unwrap().detail;
-    assert_eq!(detail, "a shard ends before key 4, but the next starts at key 8");
+    assert_eq!(
+        detail,
+        "a shard ends before key 4, but the next starts at key 8"
+    );
 }
 
 #[test]
 fn origin_survives_its_encoding() {
-    for (client, node) in
-        [(ClientId(0), None), (ClientId(9_999), Some(NodeId(0))), (Origin::CONTROLLER, Some(NodeId(999)))]
-    {
-        assert_eq!(Origin::decode(Origin { client, node }.encode()), Origin { client, node });
+    for (client, node) in [
+        (ClientId(0), None),
+        (ClientId(9_999), Some(NodeId(0))),
+        (Origin::CONTROLLER, Some(NodeId(999))),
+    ] {
+        assert_eq!(
+            Origin::decode(Origin { client, node }.encode()),
+            Origin { client, node }
+        );
     }
 }

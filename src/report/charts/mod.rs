@@ -1,4 +1,5 @@
-//! Draws charts with six colours of the Okabe-Ito palette, which colour-blind people can distinguish.
+//! Draws charts with six colours of the Okabe-Ito palette, which colour-blind people can
+//! distinguish.
 //!
 //! The charts do not use the crate `plotters`, because it rounds points to whole pixels.
 
@@ -9,7 +10,9 @@ mod scale;
 mod tests;
 
 pub use page::{format_html_page, format_html_section, format_html_table};
-use picture::{SvgPicture, WIDTH, choose_css_class, escape_xml, estimate_text_width, shorten_text_to_width};
+use picture::{
+    SvgPicture, WIDTH, choose_css_class, escape_xml, estimate_text_width, shorten_text_to_width,
+};
 use scale::{Scale, format_rounded_number, format_short_number};
 
 #[derive(Clone, PartialEq, Debug)]
@@ -38,14 +41,36 @@ pub struct OutageBar {
 /// The percentiles p90, p99 and p99.9 are equally spaced on the y axis.
 pub fn draw_latency_distribution(curves: &[Curve]) -> String {
     let summary = |curve: &Curve| {
-        let latency = |share| curve.points.iter().find(|point| point.1 >= share && point.0.is_finite());
-        let [median, p99] = [0.5, 0.99].map(|share| latency(share).map(|point| format_short_number(point.0)));
-        Some(format!("half within {} ms, 99 % within {} ms", median?, p99?))
+        let latency = |share| {
+            curve
+                .points
+                .iter()
+                .find(|point| point.1 >= share && point.0.is_finite())
+        };
+        let [median, p99] =
+            [0.5, 0.99].map(|share| latency(share).map(|point| format_short_number(point.0)));
+        Some(format!(
+            "half within {} ms, 99 % within {} ms",
+            median?, p99?
+        ))
     };
-    let x = ("Latency (ms)", Scale::create_logarithmic_scale(list_coordinates(curves, |(x, _)| *x)));
+    let x = (
+        "Latency (ms)",
+        Scale::create_logarithmic_scale(list_coordinates(curves, |(x, _)| *x)),
+    );
     let shares = list_coordinates(curves, |(_, y)| *y);
-    let y = ("Operations that took no longer", Scale::create_percentile_scale(shares));
-    let chart = CurveChart { x, y, top: 0.0, curves, faults: &[], has_dots: false };
+    let y = (
+        "Operations that took no longer",
+        Scale::create_percentile_scale(shares),
+    );
+    let chart = CurveChart {
+        x,
+        y,
+        top: 0.0,
+        curves,
+        faults: &[],
+        has_dots: false,
+    };
     chart.draw_chart("Latency distribution", &describe_curves(curves, summary))
 }
 
@@ -53,50 +78,115 @@ pub fn draw_latency_over_time(curves: &[Curve], faults: &[FaultBand]) -> String 
     let fault_times = faults.iter().flat_map(|fault| [fault.from, fault.until]);
     let times = list_coordinates(curves, |(x, _)| *x).chain(fault_times);
     let x = ("Simulated time (s)", Scale::create_linear_scale(times));
-    let y =
-        ("Latency (ms)", Scale::choose_logarithmic_or_linear_scale(list_coordinates(curves, |(_, y)| *y)));
-    let chart = CurveChart { x, y, top: 0.0, curves, faults, has_dots: false };
-    let description = describe_curves(curves, format_latency_range) + &describe_active_faults(faults);
+    let y = (
+        "Latency (ms)",
+        Scale::choose_logarithmic_or_linear_scale(list_coordinates(curves, |(_, y)| *y)),
+    );
+    let chart = CurveChart {
+        x,
+        y,
+        top: 0.0,
+        curves,
+        faults,
+        has_dots: false,
+    };
+    let description =
+        describe_curves(curves, format_latency_range) + &describe_active_faults(faults);
     chart.draw_chart("Latency over time", &description)
 }
 
 pub fn draw_latency_by_throughput(curves: &[Curve]) -> String {
     let summary = |curve: &Curve| {
-        let max = curve.points.iter().map(|point| point.0).filter(|x| x.is_finite()).reduce(f64::max)?;
-        Some(format!("{}, at most {} operations/s", format_latency_range(curve)?, format_short_number(max)))
+        let max = curve
+            .points
+            .iter()
+            .map(|point| point.0)
+            .filter(|x| x.is_finite())
+            .reduce(f64::max)?;
+        Some(format!(
+            "{}, at most {} operations/s",
+            format_latency_range(curve)?,
+            format_short_number(max)
+        ))
     };
-    let x = ("Throughput (operations/s)", Scale::create_linear_scale(list_coordinates(curves, |(x, _)| *x)));
-    let y =
-        ("Latency (ms)", Scale::choose_logarithmic_or_linear_scale(list_coordinates(curves, |(_, y)| *y)));
-    let chart = CurveChart { x, y, top: 0.0, curves, faults: &[], has_dots: true };
+    let x = (
+        "Throughput (operations/s)",
+        Scale::create_linear_scale(list_coordinates(curves, |(x, _)| *x)),
+    );
+    let y = (
+        "Latency (ms)",
+        Scale::choose_logarithmic_or_linear_scale(list_coordinates(curves, |(_, y)| *y)),
+    );
+    let chart = CurveChart {
+        x,
+        y,
+        top: 0.0,
+        curves,
+        faults: &[],
+        has_dots: true,
+    };
     chart.draw_chart("Latency by throughput", &describe_curves(curves, summary))
 }
 
-fn list_coordinates(curves: &[Curve], axis: fn(&(f64, f64)) -> f64) -> impl Iterator<Item = f64> + Clone {
+fn list_coordinates(
+    curves: &[Curve],
+    axis: fn(&(f64, f64)) -> f64,
+) -> impl Iterator<Item = f64> + Clone {
     curves.iter().flat_map(|curve| &curve.points).map(axis)
 }
 
 fn describe_curves(curves: &[Curve], summary: impl Fn(&Curve) -> Option<String>) -> String {
-    let text = |curve: &Curve| format!("{}: {}.", curve.name, summary(curve).as_deref().unwrap_or("no data"));
+    let text = |curve: &Curve| {
+        format!(
+            "{}: {}.",
+            curve.name,
+            summary(curve).as_deref().unwrap_or("no data")
+        )
+    };
     curves.iter().map(text).collect::<Vec<_>>().join(" ")
 }
 
 fn format_latency_range(curve: &Curve) -> Option<String> {
-    let finite = || curve.points.iter().map(|point| point.1).filter(|y| y.is_finite());
+    let finite = || {
+        curve
+            .points
+            .iter()
+            .map(|point| point.1)
+            .filter(|y| y.is_finite())
+    };
     let (min, max) = (finite().reduce(f64::min)?, finite().reduce(f64::max)?);
-    Some(format!("{} to {} ms", format_short_number(min), format_short_number(max)))
+    Some(format!(
+        "{} to {} ms",
+        format_short_number(min),
+        format_short_number(max)
+    ))
 }
 
 fn describe_active_faults(faults: &[FaultBand]) -> String {
     const MAX: usize = 20;
     let described: Vec<String> = faults.iter().take(MAX).map(describe_active_fault).collect();
-    let more = if faults.len() > MAX { format!("; and {} more", faults.len() - MAX) } else { String::new() };
-    if faults.is_empty() { String::new() } else { format!(" Faults: {}{more}.", described.join("; ")) }
+    let more = if faults.len() > MAX {
+        format!("; and {} more", faults.len() - MAX)
+    } else {
+        String::new()
+    };
+    if faults.is_empty() {
+        String::new()
+    } else {
+        format!(" Faults: {}{more}.", described.join("; "))
+    }
 }
 
 fn describe_active_fault(fault: &FaultBand) -> String {
-    let (kind, [from, until]) = (&fault.kind, [fault.from, fault.until].map(format_short_number));
-    let end = if fault.until.is_finite() { format!("to {until} s") } else { "on".to_owned() };
+    let (kind, [from, until]) = (
+        &fault.kind,
+        [fault.from, fault.until].map(format_short_number),
+    );
+    let end = if fault.until.is_finite() {
+        format!("to {until} s")
+    } else {
+        "on".to_owned()
+    };
     format!("{kind} from {from} s {end}")
 }
 
@@ -180,7 +270,12 @@ impl CurveChart<'_> {
         }
         self.top += names.iter().map(|(lane, ..)| lane + 1).max().unwrap_or(0) as f64 * LANE_HEIGHT;
         for (lane, x, name) in &names {
-            picture.add_text("fault", (*x, self.top - 4.0 - *lane as f64 * LANE_HEIGHT), "start", name);
+            picture.add_text(
+                "fault",
+                (*x, self.top - 4.0 - *lane as f64 * LANE_HEIGHT),
+                "start",
+                name,
+            );
         }
     }
 
@@ -210,9 +305,16 @@ impl CurveChart<'_> {
             picture.add_text("tick", (x, bottom + 18.0), "middle", label);
         }
         picture.add_line("axis", (LEFT, bottom), (RIGHT, bottom));
-        picture.add_text("axis-title", ((LEFT + RIGHT) / 2.0, bottom + 40.0), "middle", x_title);
+        picture.add_text(
+            "axis-title",
+            ((LEFT + RIGHT) / 2.0, bottom + 40.0),
+            "middle",
+            x_title,
+        );
         let middle = self.top + HEIGHT / 2.0;
-        picture.add(&format!(r#"<g transform="translate(20 {middle:.1}) rotate(-90)">"#));
+        picture.add(&format!(
+            r#"<g transform="translate(20 {middle:.1}) rotate(-90)">"#
+        ));
         picture.add_text("axis-title", (0.0, 0.0), "middle", y_title);
         picture.add("</g>");
     }
@@ -221,8 +323,13 @@ impl CurveChart<'_> {
         let (class, name) = (choose_css_class(index), escape_xml(&curve.name));
         let is_gap = |point: &(f64, f64)| !(point.0.is_finite() && point.1.is_finite());
         let (mut path, mut dots) = (String::new(), String::new());
-        for section in curve.points.split(is_gap).filter(|section| !section.is_empty()) {
-            let convert = |&(x, y): &(f64, f64)| (self.convert_x_to_pixels(x), self.convert_y_to_pixels(y));
+        for section in curve
+            .points
+            .split(is_gap)
+            .filter(|section| !section.is_empty())
+        {
+            let convert =
+                |&(x, y): &(f64, f64)| (self.convert_x_to_pixels(x), self.convert_y_to_pixels(y));
             let pixels = remove_hidden_points(&section.iter().map(convert).collect::<Vec<_>>());
             for (index, (x, y)) in pixels.iter().enumerate() {
                 path += &format!("{}{x:.1} {y:.1}", if index == 0 { 'M' } else { 'L' });
@@ -240,12 +347,14 @@ impl CurveChart<'_> {
     }
 }
 
-/// Keeps the first, highest, lowest and last point in each column of pixels (M4: Jugel et al., VLDB 2014).
+/// Keeps the first, highest, lowest and last point in each column of pixels (M4: Jugel et al., VLDB
+/// 2014).
 fn remove_hidden_points(points: &[(f64, f64)]) -> Vec<(f64, f64)> {
     let mut visible = Vec::new();
     for column in points.chunk_by(|a, b| a.0.floor() == b.0.floor()) {
         let extreme = |sign: f64| {
-            let by_height = |a: &usize, b: &usize| (sign * column[*a].1).total_cmp(&(sign * column[*b].1));
+            let by_height =
+                |a: &usize, b: &usize| (sign * column[*a].1).total_cmp(&(sign * column[*b].1));
             (0..column.len()).max_by(by_height).unwrap_or(0)
         };
         let mut indices = vec![0, extreme(1.0), extreme(-1.0), column.len() - 1];
@@ -262,7 +371,9 @@ pub fn draw_outage_bars(bars: &[OutageBar]) -> String {
     const TOP: f64 = 46.0;
     let mut picture = SvgPicture::new(TITLE);
     let widest = |text: fn(&OutageBar) -> String| {
-        bars.iter().map(|bar| estimate_text_width(&text(bar), 12.0)).fold(0.0, f64::max)
+        bars.iter()
+            .map(|bar| estimate_text_width(&text(bar), 12.0))
+            .fold(0.0, f64::max)
     };
     let left = 28.0 + widest(|bar| bar.name.clone()).clamp(40.0, 240.0);
     let right = WIDTH - 20.0 - widest(OutageBar::describe_outage_length).max(20.0);
@@ -293,17 +404,32 @@ pub fn draw_outage_bars(bars: &[OutageBar]) -> String {
             }
             end = end.max(high);
         }
-        picture.add_text("value", (end + 8.0, middle + 4.0), "start", &bar.describe_outage_length());
+        picture.add_text(
+            "value",
+            (end + 8.0, middle + 4.0),
+            "start",
+            &bar.describe_outage_length(),
+        );
     }
     picture.add_line("axis", (left, TOP), (left, bottom));
-    picture.add_text("axis-title", ((left + right) / 2.0, bottom + 40.0), "middle", "Longest outage (s)");
-    let texts = bars.iter().map(|bar| format!("{}: {}.", bar.name, bar.describe_outage_length()));
+    picture.add_text(
+        "axis-title",
+        ((left + right) / 2.0, bottom + 40.0),
+        "middle",
+        "Longest outage (s)",
+    );
+    let texts = bars
+        .iter()
+        .map(|bar| format!("{}: {}.", bar.name, bar.describe_outage_length()));
     picture.finish(bottom + 54.0, TITLE, &texts.collect::<Vec<_>>().join(" "))
 }
 
 impl OutageBar {
     fn has_confidence_interval(&self) -> bool {
-        self.value.is_finite() && self.low.is_finite() && self.high.is_finite() && self.low < self.high
+        self.value.is_finite()
+            && self.low.is_finite()
+            && self.high.is_finite()
+            && self.low < self.high
     }
 
     fn describe_outage_length(&self) -> String {

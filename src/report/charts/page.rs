@@ -3,7 +3,11 @@
 use super::picture::escape_xml;
 
 pub fn format_html_page(title: &str, lead: &str, sections: &str) -> String {
-    let (title, lead, style) = (escape_xml(title), format_html_paragraphs(lead), include_str!("page.css"));
+    let (title, lead, style) = (
+        escape_xml(title),
+        format_html_paragraphs(lead),
+        include_str!("page.css"),
+    );
     format!(
         r#"<!DOCTYPE html>
 <html lang="en">
@@ -32,23 +36,39 @@ pub fn format_html_section(heading: &str, words: &str, content: &str) -> String 
 }
 
 fn format_html_paragraphs(text: &str) -> String {
-    let paragraphs = text.split("\n\n").map(str::trim).filter(|paragraph| !paragraph.is_empty());
-    paragraphs.map(|paragraph| format!("<p>{}</p>\n", escape_xml(paragraph))).collect()
+    let paragraphs = text
+        .split("\n\n")
+        .map(str::trim)
+        .filter(|paragraph| !paragraph.is_empty());
+    paragraphs
+        .map(|paragraph| format!("<p>{}</p>\n", escape_xml(paragraph)))
+        .collect()
 }
 
 /// The first row and the first column contain headings.
 pub fn format_html_table(rows: &[Vec<String>]) -> String {
-    let Some((heading, rows)) = rows.split_first() else { return String::new() };
-    let heading = heading.iter().map(|cell| format!(r#"<th scope="col">{}</th>"#, escape_xml(cell)));
+    let Some((heading, rows)) = rows.split_first() else {
+        return String::new();
+    };
+    let heading = heading
+        .iter()
+        .map(|cell| format!(r#"<th scope="col">{}</th>"#, escape_xml(cell)));
     let row = |cells: &Vec<String>| {
         let cell = |(column, text): (usize, &String)| match column {
             0 => format!(r#"<th scope="row">{}</th>"#, escape_xml(text)),
             _ => format!("<td>{}</td>", escape_xml(text)),
         };
-        format!("<tr>{}</tr>\n", cells.iter().enumerate().map(cell).collect::<String>())
+        format!(
+            "<tr>{}</tr>\n",
+            cells.iter().enumerate().map(cell).collect::<String>()
+        )
     };
     format!(
-        "<div class=\"table\"><table>\n<thead><tr>{}</tr></thead>\n<tbody>\n{}</tbody>\n</table></div>\n",
+        "<div class=\"table\"><table>\n\
+         <thead><tr>{}</tr></thead>\n\
+         <tbody>\n\
+         {}</tbody>\n\
+         </table></div>\n",
         heading.collect::<String>(),
         rows.iter().map(row).collect::<String>()
     )

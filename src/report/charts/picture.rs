@@ -24,7 +24,9 @@ impl SvgPicture {
     }
 
     pub(super) fn add_line(&mut self, class: &str, (x1, y1): (f64, f64), (x2, y2): (f64, f64)) {
-        self.add(&format!(r#"<line class="{class}" x1="{x1:.1}" y1="{y1:.1}" x2="{x2:.1}" y2="{y2:.1}"/>"#));
+        self.add(&format!(
+            r#"<line class="{class}" x1="{x1:.1}" y1="{y1:.1}" x2="{x2:.1}" y2="{y2:.1}"/>"#
+        ));
     }
 
     pub(super) fn finish(self, height: f64, title: &str, description: &str) -> String {
@@ -45,7 +47,11 @@ impl SvgPicture {
 
 /// After six contestants, the colours repeat with dashed lines.
 pub(super) fn choose_css_class(index: usize) -> String {
-    let dash = if index < 6 { String::new() } else { format!(" dash{}", (index / 6 - 1) % 2 + 1) };
+    let dash = if index < 6 {
+        String::new()
+    } else {
+        format!(" dash{}", (index / 6 - 1) % 2 + 1)
+    };
     format!("c{}{dash}", index % 6)
 }
 
@@ -64,7 +70,10 @@ pub(super) fn escape_xml(text: &str) -> String {
 }
 
 pub(super) fn estimate_text_width(text: &str, font_size: f64) -> f64 {
-    text.chars().map(|character| if character.is_ascii() { 0.58 } else { 1.0 }).sum::<f64>() * font_size
+    text.chars()
+        .map(|character| if character.is_ascii() { 0.58 } else { 1.0 })
+        .sum::<f64>()
+        * font_size
 }
 
 pub(super) fn shorten_text_to_width(text: &str, font_size: f64, width: f64) -> String {

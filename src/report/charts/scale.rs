@@ -13,24 +13,44 @@ impl Scale {
     pub(super) fn create_linear_scale(values: impl Iterator<Item = f64>) -> Self {
         let (min, max) = find_minimum_and_maximum(values).unwrap_or((0.0, 1.0));
         let low = min.min(0.0);
-        let high = if max > low { max + (max - low) * 0.02 } else { low + 1.0 };
-        Scale { transform: |value| value, ends: (low, high), ticks: create_linear_ticks(low, high) }
+        let high = if max > low {
+            max + (max - low) * 0.02
+        } else {
+            low + 1.0
+        };
+        Scale {
+            transform: |value| value,
+            ends: (low, high),
+            ticks: create_linear_ticks(low, high),
+        }
     }
 
     pub(super) fn create_logarithmic_scale(values: impl Iterator<Item = f64>) -> Self {
         let range = find_minimum_and_maximum(values.filter(|value| *value > 0.0));
-        let Some((min, max)) = range else { return Scale::create_linear_scale(std::iter::empty()) };
+        let Some((min, max)) = range else {
+            return Scale::create_linear_scale(std::iter::empty());
+        };
         // The axis covers at least a factor of two, so that small differences do not look large.
         let margin = (2.0 * min / max).max(1.0).sqrt() * 1.05;
         let (low, high) = (min / margin, max * margin);
         let ends = (libm::log10(low), libm::log10(high));
-        Scale { transform: libm::log10, ends, ticks: create_logarithmic_ticks(low, high) }
+        Scale {
+            transform: libm::log10,
+            ends,
+            ticks: create_logarithmic_ticks(low, high),
+        }
     }
 
-    pub(super) fn choose_logarithmic_or_linear_scale(values: impl Iterator<Item = f64> + Clone) -> Self {
+    pub(super) fn choose_logarithmic_or_linear_scale(
+        values: impl Iterator<Item = f64> + Clone,
+    ) -> Self {
         let range = find_minimum_and_maximum(values.clone().filter(|value| *value > 0.0));
         let is_wide = range.is_some_and(|(min, max)| max > 20.0 * min);
-        if is_wide { Scale::create_logarithmic_scale(values) } else { Scale::create_linear_scale(values) }
+        if is_wide {
+            Scale::create_logarithmic_scale(values)
+        } else {
+            Scale::create_linear_scale(values)
+        }
     }
 
     /// The shares 0, 0.9, 0.99 and 0.999 are equally spaced on the axis.
@@ -38,17 +58,40 @@ impl Scale {
         let max = shares.filter(|share| *share < 1.0).fold(0.0, f64::max);
         let high = count_leading_nines(max).clamp(3.0, 6.0) + 0.35;
         let marked = [0.0, 0.5, 0.9, 0.99, 0.999, 0.999_9, 0.999_99, 0.999_999];
-        let labels = ["0 %", "50 %", "90 %", "99 %", "99.9 %", "99.99 %", "99.999 %", "99.9999 %"];
-        let ticks = marked.into_iter().zip(labels).filter(|tick| count_leading_nines(tick.0) < high - 0.2);
-        let ticks = ticks.chain([(1.0, "all")]).map(|(share, label)| (share, label.to_owned())).collect();
-        Scale { transform: count_leading_nines, ends: (0.0, high), ticks }
+        let labels = [
+            "0 %",
+            "50 %",
+            "90 %",
+            "99 %",
+            "99.9 %",
+            "99.99 %",
+            "99.999 %",
+            "99.9999 %",
+        ];
+        let ticks = marked
+            .into_iter()
+            .zip(labels)
+            .filter(|tick| count_leading_nines(tick.0) < high - 0.2);
+        let ticks = ticks
+            .chain([(1.0, "all")])
+            .map(|(share, label)| (share, label.to_owned()))
+            .collect();
+        Scale {
+            transform: count_leading_nines,
+            ends: (0.0, high),
+            ticks,
+        }
     }
 
     pub(super) fn position(&self, value: f64) -> f64 {
         let (low, high) = self.ends;
         let position = ((self.transform)(value) - low) / (high - low);
         // The logarithm of a negative value is NaN.
-        if position.is_nan() { 0.0 } else { position.clamp(0.0, 1.0) }
+        if position.is_nan() {
+            0.0
+        } else {
+            position.clamp(0.0, 1.0)
+        }
     }
 }
 
@@ -57,34 +100,54 @@ fn count_leading_nines(share: f64) -> f64 {
 }
 
 fn find_minimum_and_maximum(values: impl Iterator<Item = f64>) -> Option<(f64, f64)> {
-    values.filter(|value| value.is_finite()).fold(None, |range, value| {
-        let (min, max) = range.unwrap_or((value, value));
-        Some((value.min(min), value.max(max)))
-    })
+    values
+        .filter(|value| value.is_finite())
+        .fold(None, |range, value| {
+            let (min, max) = range.unwrap_or((value, value));
+            Some((value.min(min), value.max(max)))
+        })
 }
 
 fn create_linear_ticks(low: f64, high: f64) -> Vec<(f64, String)> {
     let rough = (high - low) / 6.0;
     let exponent = libm::floor(libm::log10(rough));
     let power = libm::pow(10.0, exponent);
-    let step = [1.0, 2.0, 5.0].into_iter().map(|digit| digit * power).find(|step| *step >= rough);
+    let step = [1.0, 2.0, 5.0]
+        .into_iter()
+        .map(|digit| digit * power)
+        .find(|step| *step >= rough);
     let (step, exponent) = step.map_or((10.0 * power, exponent + 1.0), |step| (step, exponent));
     let decimals = (-exponent).max(0.0) as usize;
-    let (first, last) = (libm::ceil(low / step) as i64, libm::floor(high / step) as i64);
+    let (first, last) = (
+        libm::ceil(low / step) as i64,
+        libm::floor(high / step) as i64,
+    );
     let values = (first..=last).map(|multiple| multiple as f64 * step);
-    values.map(|value| (value, format_number_with_decimals(value, decimals))).collect()
+    values
+        .map(|value| (value, format_number_with_decimals(value, decimals)))
+        .collect()
 }
 
 fn create_logarithmic_ticks(low: f64, high: f64) -> Vec<(f64, String)> {
-    let (first, last) = (libm::floor(libm::log10(low)) as i32, libm::floor(libm::log10(high)) as i32);
+    let (first, last) = (
+        libm::floor(libm::log10(low)) as i32,
+        libm::floor(libm::log10(high)) as i32,
+    );
     let exponents = (first..=last).step_by(1 + (last - first) as usize / 10);
     for digits in [&[1.0][..], &[1.0, 2.0, 5.0]] {
-        let all = exponents.clone().flat_map(|exponent| digits.iter().map(move |digit| (exponent, digit)));
+        let all = exponents
+            .clone()
+            .flat_map(|exponent| digits.iter().map(move |digit| (exponent, digit)));
         let ticks = all.map(|(exponent, digit)| {
             let value = digit * libm::pow(10.0, f64::from(exponent));
-            (value, format_number_with_decimals(value, (-exponent).max(0) as usize))
+            (
+                value,
+                format_number_with_decimals(value, (-exponent).max(0) as usize),
+            )
         });
-        let ticks: Vec<_> = ticks.filter(|(value, _)| (low..=high).contains(value)).collect();
+        let ticks: Vec<_> = ticks
+            .filter(|(value, _)| (low..=high).contains(value))
+            .collect();
         if ticks.len() >= 4 {
             return ticks;
         }
@@ -99,11 +162,14 @@ fn format_number_with_decimals(value: f64, decimals: usize) -> String {
     let text = format!("{:.decimals$}", value.abs());
     let (whole, rest) = text.split_at(text.find('.').unwrap_or(text.len()));
     let sign = if value < 0.0 { "−" } else { "" };
-    format!("{sign}{}{rest}", HumanCount(whole.parse().unwrap_or_default()))
+    format!(
+        "{sign}{}{rest}",
+        HumanCount(whole.parse().unwrap_or_default())
+    )
 }
 
-/// Rounds numbers below 100 to three significant digits, with at most three decimal places. Rounds numbers
-/// from 100 on to whole numbers.
+/// Rounds numbers below 100 to three significant digits, with at most three decimal places. Rounds
+/// numbers from 100 on to whole numbers.
 pub(super) fn format_rounded_number(value: f64) -> String {
     let decimals = match value.abs() {
         size if size == 0.0 || size >= 99.95 => 0,
@@ -116,7 +182,11 @@ pub(super) fn format_rounded_number(value: f64) -> String {
 
 pub(super) fn format_short_number(value: f64) -> String {
     let text = format_rounded_number(value);
-    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
+    if text.contains('.') {
+        text.trim_end_matches('0').trim_end_matches('.').to_owned()
+    } else {
+        text
+    }
 }
 
 #[cfg(test)]
@@ -124,7 +194,11 @@ mod tests {
     use super::*;
 
     fn list_tick_labels(scale: &Scale) -> Vec<&str> {
-        scale.ticks.iter().map(|(_, label)| label.as_str()).collect()
+        scale
+            .ticks
+            .iter()
+            .map(|(_, label)| label.as_str())
+            .collect()
     }
 
     #[test]
@@ -138,7 +212,10 @@ mod tests {
             ["0.00", "0.02", "0.04", "0.06"]
         );
         let decades = Scale::create_logarithmic_scale([0.2, 30_000.0].into_iter());
-        assert_eq!(list_tick_labels(&decades), ["1", "10", "100", "1,000", "10,000"]);
+        assert_eq!(
+            list_tick_labels(&decades),
+            ["1", "10", "100", "1,000", "10,000"]
+        );
         assert_eq!(
             list_tick_labels(&Scale::create_logarithmic_scale([0.9, 21.0].into_iter())),
             ["1", "2", "5", "10", "20"]
@@ -151,29 +228,51 @@ mod tests {
 
     #[test]
     fn positions_grow_with_values_and_stay_on_the_axis() {
-        let values = [f64::NEG_INFINITY, -3.0, 0.0, 0.5, 1.0, 7.0, 90.0, 1e9, f64::INFINITY];
+        let values = [
+            f64::NEG_INFINITY,
+            -3.0,
+            0.0,
+            0.5,
+            1.0,
+            7.0,
+            90.0,
+            1e9,
+            f64::INFINITY,
+        ];
         for scale in [Scale::create_linear_scale, Scale::create_logarithmic_scale]
             .map(|scale| scale([0.7, 100.0].into_iter()))
         {
             let positions = values.map(|value| scale.position(value));
-            assert!(positions.is_sorted() && positions[0] == 0.0 && positions[8] == 1.0, "{positions:?}");
+            assert!(
+                positions.is_sorted() && positions[0] == 0.0 && positions[8] == 1.0,
+                "{positions:?}"
+            );
         }
         let log = Scale::create_logarithmic_scale([1.0, 100.0].into_iter());
         assert!((log.position(10.0) - 0.5).abs() < 1e-9);
         let tail = Scale::create_percentile_scale([0.5, 0.9995, 1.0].into_iter());
-        assert!((tail.position(0.999) - 3.0 * tail.position(0.9)).abs() < 1e-9 && tail.position(1.0) == 1.0);
+        assert!(
+            (tail.position(0.999) - 3.0 * tail.position(0.9)).abs() < 1e-9
+                && tail.position(1.0) == 1.0
+        );
     }
 
     #[test]
     fn axis_scale_accepts_empty_and_infinite_values() {
         let cases: [&[f64]; 5] = [&[], &[f64::NAN], &[0.0], &[5.0], &[f64::INFINITY, -1.0]];
         for values in cases {
-            for scale in
-                [Scale::create_linear_scale, Scale::create_logarithmic_scale, Scale::create_percentile_scale]
-                    .map(|scale| scale(values.iter().copied()))
+            for scale in [
+                Scale::create_linear_scale,
+                Scale::create_logarithmic_scale,
+                Scale::create_percentile_scale,
+            ]
+            .map(|scale| scale(values.iter().copied()))
             {
                 assert!(scale.ticks.len() >= 2, "{values:?}: {scale:?}");
-                assert!((0.0..=1.0).contains(&scale.position(0.3)), "{values:?}: {scale:?}");
+                assert!(
+                    (0.0..=1.0).contains(&scale.position(0.3)),
+                    "{values:?}: {scale:?}"
+                );
             }
         }
     }

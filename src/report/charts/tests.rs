@@ -5,19 +5,34 @@ use roxmltree::{Document, Node, ParsingOptions};
 use super::*;
 
 fn create_curve(name: &str, points: &[(f64, f64)]) -> Curve {
-    Curve { name: name.into(), points: points.to_vec() }
+    Curve {
+        name: name.into(),
+        points: points.to_vec(),
+    }
 }
 
 fn create_fault_band(kind: &str, from: f64, until: f64) -> FaultBand {
-    FaultBand { kind: kind.into(), from, until }
+    FaultBand {
+        kind: kind.into(),
+        from,
+        until,
+    }
 }
 
 fn create_outage_bar(name: &str, value: f64, low: f64, high: f64) -> OutageBar {
-    OutageBar { name: name.into(), value, low, high }
+    OutageBar {
+        name: name.into(),
+        value,
+        low,
+        high,
+    }
 }
 
 fn find_elements_by_class<'a>(document: &'a Document, class: &str) -> Vec<Node<'a, 'a>> {
-    let has = |node: &Node| node.attribute("class").is_some_and(|all| all.split(' ').any(|one| one == class));
+    let has = |node: &Node| {
+        node.attribute("class")
+            .is_some_and(|all| all.split(' ').any(|one| one == class))
+    };
     document.descendants().filter(has).collect()
 }
 
@@ -26,12 +41,16 @@ fn parse_attribute(node: Node, attribute: &str) -> f64 {
 }
 
 fn find_child_text<'a>(node: Node<'a, 'a>, tag: &str) -> &'a str {
-    node.children().find(|child| child.has_tag_name(tag)).and_then(|child| child.text()).unwrap_or_default()
+    node.children()
+        .find(|child| child.has_tag_name(tag))
+        .and_then(|child| child.text())
+        .unwrap_or_default()
 }
 
 fn find_tick_position(document: &Document, label: &str, axis: &str) -> f64 {
     let anchor = if axis == "x" { "middle" } else { "end" };
-    let is_it = |node: &Node| node.text() == Some(label) && node.attribute("text-anchor") == Some(anchor);
+    let is_it =
+        |node: &Node| node.text() == Some(label) && node.attribute("text-anchor") == Some(anchor);
     // The baseline of a label is 4 pixels below its tick.
     let found = find_elements_by_class(document, "tick")
         .into_iter()
@@ -55,7 +74,11 @@ fn read_curves_from_svg(document: &Document) -> Vec<DrawnCurve> {
         (x.parse().unwrap(), y.parse().unwrap())
     };
     let read = |path: Node| {
-        let corners = path.attribute("d").unwrap().split(['M', 'L']).filter(|text| !text.is_empty());
+        let corners = path
+            .attribute("d")
+            .unwrap()
+            .split(['M', 'L'])
+            .filter(|text| !text.is_empty());
         let name = find_child_text(path.parent().unwrap(), "title").to_owned();
         DrawnCurve {
             class: path.attribute("class").unwrap().to_owned(),
@@ -81,11 +104,25 @@ fn chart_shows_name_and_points_of_each_curve() {
     let [second, first] = &read_curves_from_svg(&document)[..] else {
         panic!("two curves, the first on top")
     };
-    assert_eq!((first.class.as_str(), first.name.as_str()), ("curve c0", "raft"));
-    assert_eq!((second.class.as_str(), second.name.as_str()), ("curve c1", "multi-paxos"));
-    let place =
-        |x: &str, y: &str| (find_tick_position(&document, x, "x"), find_tick_position(&document, y, "y"));
-    let expected = [place("1,000", "2"), place("2,000", "50"), place("1,500", "100")];
+    assert_eq!(
+        (first.class.as_str(), first.name.as_str()),
+        ("curve c0", "raft")
+    );
+    assert_eq!(
+        (second.class.as_str(), second.name.as_str()),
+        ("curve c1", "multi-paxos")
+    );
+    let place = |x: &str, y: &str| {
+        (
+            find_tick_position(&document, x, "x"),
+            find_tick_position(&document, y, "y"),
+        )
+    };
+    let expected = [
+        place("1,000", "2"),
+        place("2,000", "50"),
+        place("1,500", "100"),
+    ];
     assert!(
         first
             .corners
@@ -96,23 +133,31 @@ fn chart_shows_name_and_points_of_each_curve() {
         first.corners
     );
     assert_eq!(find_elements_by_class(&document, "dot").len(), 5);
-    let names: Vec<&str> = find_elements_by_class(&document, "name").iter().filter_map(Node::text).collect();
+    let names: Vec<&str> = find_elements_by_class(&document, "name")
+        .iter()
+        .filter_map(Node::text)
+        .collect();
     assert_eq!(names, ["raft", "multi-paxos"]);
     assert_eq!(
         find_child_text(document.root_element(), "desc"),
-        "raft: 2 to 100 ms, at most 2,000 operations/s. multi-paxos: 5 to 10 ms, at most 2,000 operations/s."
+        "raft: 2 to 100 ms, at most 2,000 operations/s. multi-paxos: 5 to 10 ms, at most 2,000 \
+         operations/s."
     );
 }
 
 #[test]
 fn latency_distribution_shows_the_tail() {
-    let points: Vec<(f64, f64)> =
-        (0..=10_000).map(|i| (1.0 + f64::from(i) / 100.0, f64::from(i) / 1e4)).collect();
+    let points: Vec<(f64, f64)> = (0..=10_000)
+        .map(|i| (1.0 + f64::from(i) / 100.0, f64::from(i) / 1e4))
+        .collect();
     let text = draw_latency_distribution(&[create_curve("raft", &points)]);
     let document = Document::parse(&text).unwrap();
     let heights = ["0 %", "50 %", "90 %", "99 %", "99.9 %", "all"]
         .map(|label| find_tick_position(&document, label, "y"));
-    assert!(heights.is_sorted_by(|below, above| below - above > 15.0), "{heights:?}");
+    assert!(
+        heights.is_sorted_by(|below, above| below - above > 15.0),
+        "{heights:?}"
+    );
     let corners = &read_curves_from_svg(&document)[0].corners;
     let (first, last) = (corners[0], corners[corners.len() - 1]);
     assert!(
@@ -136,9 +181,22 @@ fn active_faults_are_drawn_as_bands() {
     let text = draw_latency_over_time(&curves, &bands);
     let document = Document::parse(&text).unwrap();
     let drawn = find_elements_by_class(&document, "band");
-    let titles: Vec<&str> = drawn.iter().map(|band| find_child_text(*band, "title")).collect();
-    assert_eq!(titles, ["crash from 20 s to 40 s", "loss from 30 s on", "clock-step from 50 s to 50 s"]);
-    let (from, width) = (parse_attribute(drawn[0], "x"), parse_attribute(drawn[0], "width"));
+    let titles: Vec<&str> = drawn
+        .iter()
+        .map(|band| find_child_text(*band, "title"))
+        .collect();
+    assert_eq!(
+        titles,
+        [
+            "crash from 20 s to 40 s",
+            "loss from 30 s on",
+            "clock-step from 50 s to 50 s"
+        ]
+    );
+    let (from, width) = (
+        parse_attribute(drawn[0], "x"),
+        parse_attribute(drawn[0], "width"),
+    );
     assert!(
         is_nearly_equal(from, find_tick_position(&document, "20", "x"))
             && is_nearly_equal(from + width, find_tick_position(&document, "40", "x"))
@@ -149,20 +207,37 @@ fn active_faults_are_drawn_as_bands() {
     );
     assert!(parse_attribute(drawn[2], "width") > 1.0);
     let names = find_elements_by_class(&document, "fault");
-    assert_eq!(names.iter().filter_map(Node::text).collect::<Vec<_>>(), ["crash", "loss", "clock-step"]);
+    assert_eq!(
+        names.iter().filter_map(Node::text).collect::<Vec<_>>(),
+        ["crash", "loss", "clock-step"]
+    );
     assert!(
-        find_child_text(document.root_element(), "desc").contains("Faults: crash from 20 s to 40 s; loss")
+        find_child_text(document.root_element(), "desc")
+            .contains("Faults: crash from 20 s to 40 s; loss")
     );
 }
 
 #[test]
 fn curves_have_gaps_at_points_that_are_not_finite() {
-    let points =
-        [(0.0, 4.0), (1.0, 4.0), (2.0, f64::NAN), (3.0, 4.0), (4.0, 4.0), (f64::NAN, 1.0), (5.0, 4.0)];
+    let points = [
+        (0.0, 4.0),
+        (1.0, 4.0),
+        (2.0, f64::NAN),
+        (3.0, 4.0),
+        (4.0, 4.0),
+        (f64::NAN, 1.0),
+        (5.0, 4.0),
+    ];
     let text = draw_latency_over_time(&[create_curve("raft", &points)], &[]);
     let document = Document::parse(&text).unwrap();
-    let path = find_elements_by_class(&document, "curve")[1].attribute("d").unwrap();
-    assert_eq!((path.matches('M').count(), path.matches('L').count()), (3, 2), "{path}");
+    let path = find_elements_by_class(&document, "curve")[1]
+        .attribute("d")
+        .unwrap();
+    assert_eq!(
+        (path.matches('M').count(), path.matches('L').count()),
+        (3, 2),
+        "{path}"
+    );
     // A line of length zero is invisible, so a single point needs a dot.
     assert_eq!(find_elements_by_class(&document, "dot").len(), 1);
 }
@@ -182,19 +257,37 @@ fn outage_bars_show_confidence_intervals() {
         find_tick_position(&document, "1.0", "x")
     ));
     let whisker = find_elements_by_class(&document, "whisker")[0];
-    assert!(is_nearly_equal(parse_attribute(whisker, "x1"), find_tick_position(&document, "0.5", "x")));
-    assert!(is_nearly_equal(parse_attribute(whisker, "x2"), find_tick_position(&document, "2.0", "x")));
+    assert!(is_nearly_equal(
+        parse_attribute(whisker, "x1"),
+        find_tick_position(&document, "0.5", "x")
+    ));
+    assert!(is_nearly_equal(
+        parse_attribute(whisker, "x2"),
+        find_tick_position(&document, "2.0", "x")
+    ));
     let description = "raft: 1.00 s (0.500 to 2.00). paxos: 0 s. lost: no data.";
-    assert_eq!(find_child_text(document.root_element(), "desc"), description);
+    assert_eq!(
+        find_child_text(document.root_element(), "desc"),
+        description
+    );
 }
 
 #[test]
 fn overlapping_points_are_removed_but_peaks_stay() {
-    let mut points: Vec<(f64, f64)> = (0..10_000).map(|i| (f64::from(i) / 20.0, f64::from(i % 7))).collect();
+    let mut points: Vec<(f64, f64)> = (0..10_000)
+        .map(|i| (f64::from(i) / 20.0, f64::from(i % 7)))
+        .collect();
     points[5_003].1 = 99.0;
     let visible = remove_hidden_points(&points);
-    assert!(visible.len() <= 4 * 500 && visible.contains(&points[5_003]), "{}", visible.len());
-    assert_eq!((visible[0], visible[visible.len() - 1]), (points[0], points[9_999]));
+    assert!(
+        visible.len() <= 4 * 500 && visible.contains(&points[5_003]),
+        "{}",
+        visible.len()
+    );
+    assert_eq!(
+        (visible[0], visible[visible.len() - 1]),
+        (points[0], points[9_999])
+    );
     let few = [(0.0, 1.0), (5.0, 2.0), (3.0, 1.0), (3.5, 9.0)];
     assert_eq!(remove_hidden_points(&few), few);
 }
@@ -206,18 +299,29 @@ fn extreme_values_and_special_characters_give_valid_svg() {
         vec![],
         vec![(3.0, 0.5)],
         vec![(0.0, 0.0); 4],
-        vec![(f64::NAN, 1.0), (1.0, f64::NAN), (f64::INFINITY, f64::NEG_INFINITY)],
+        vec![
+            (f64::NAN, 1.0),
+            (1.0, f64::NAN),
+            (f64::INFINITY, f64::NEG_INFINITY),
+        ],
         vec![(-5.0, -1.0), (1e300, 1e300), (1e-300, 1e-300)],
-        (0..10_000).map(|i| (f64::from(i), f64::from(i % 97) / 97.0)).collect(),
+        (0..10_000)
+            .map(|i| (f64::from(i), f64::from(i % 97) / 97.0))
+            .collect(),
     ];
     for points in &cases {
         for contestants in [1, 12] {
-            let curves: Vec<Curve> = (0..contestants).map(|_| create_curve(&hostile, points)).collect();
+            let curves: Vec<Curve> = (0..contestants)
+                .map(|_| create_curve(&hostile, points))
+                .collect();
             let bars: Vec<OutageBar> = curves
                 .iter()
                 .map(|curve| create_outage_bar(&curve.name, points.len() as f64, 0.0, 1e4))
                 .collect();
-            let faults = [create_fault_band(&hostile, f64::NAN, 3.0), create_fault_band("", -1.0, 1e12)];
+            let faults = [
+                create_fault_band(&hostile, f64::NAN, 3.0),
+                create_fault_band("", -1.0, 1e12),
+            ];
             let pictures = [
                 draw_latency_distribution(&curves),
                 draw_latency_over_time(&curves, &faults),
@@ -226,7 +330,12 @@ fn extreme_values_and_special_characters_give_valid_svg() {
             ];
             for picture in pictures {
                 assert_valid_picture(&picture);
-                assert!(picture.len() < 1_200_000, "{} bytes for {} points", picture.len(), points.len());
+                assert!(
+                    picture.len() < 1_200_000,
+                    "{} bytes for {} points",
+                    picture.len(),
+                    points.len()
+                );
             }
         }
     }
@@ -238,16 +347,29 @@ fn assert_valid_picture(picture: &str) {
     let root = document.root_element();
     assert!(
         !find_child_text(root, "title").is_empty()
-            && document.descendants().all(|node| !node.has_tag_name("script"))
+            && document
+                .descendants()
+                .all(|node| !node.has_tag_name("script"))
     );
-    let (width, height) = (parse_attribute(root, "width"), parse_attribute(root, "height"));
+    let (width, height) = (
+        parse_attribute(root, "width"),
+        parse_attribute(root, "height"),
+    );
     for node in document.descendants() {
-        for (attribute, end) in
-            [("x", width), ("x1", width), ("x2", width), ("y", height), ("y1", height), ("cy", height)]
-        {
+        for (attribute, end) in [
+            ("x", width),
+            ("x1", width),
+            ("x2", width),
+            ("y", height),
+            ("y1", height),
+            ("cy", height),
+        ] {
             if let Some(place) = node.attribute(attribute) {
                 let place: f64 = place.parse().unwrap();
-                assert!((0.0..=end).contains(&place), "{attribute} = {place} of {node:?}");
+                assert!(
+                    (0.0..=end).contains(&place),
+                    "{attribute} = {place} of {node:?}"
+                );
             }
         }
     }
@@ -262,11 +384,15 @@ fn assert_valid_picture(picture: &str) {
 #[test]
 fn html_page_needs_no_external_resources() {
     let chart = draw_outage_bars(&[create_outage_bar("raft", 1.0, 0.5, 2.0)]);
-    let table = [["protocol", "p99 < 10"], ["a & b", "4.2 ms"]].map(|row| row.map(str::to_owned).to_vec());
+    let table =
+        [["protocol", "p99 < 10"], ["a & b", "4.2 ms"]].map(|row| row.map(str::to_owned).to_vec());
     let sections = format_html_section("Latency", "One.\n\nTwo.", &format_html_table(&table))
         + &format_html_section("Outages", "", &chart);
     let text = format_html_page("<LAN>", "Seeds & faults.", &sections);
-    let options = ParsingOptions { allow_dtd: true, ..ParsingOptions::default() };
+    let options = ParsingOptions {
+        allow_dtd: true,
+        ..ParsingOptions::default()
+    };
     let document = Document::parse_with_options(&text, options).unwrap();
     let of = |tag: &str| -> Vec<&str> {
         document
@@ -275,9 +401,15 @@ fn html_page_needs_no_external_resources() {
             .filter_map(|node| node.text())
             .collect()
     };
-    assert_eq!((of("h1"), of("h2")), (vec!["<LAN>"], vec!["Latency", "Outages"]));
+    assert_eq!(
+        (of("h1"), of("h2")),
+        (vec!["<LAN>"], vec!["Latency", "Outages"])
+    );
     assert_eq!(of("p"), ["Seeds & faults.", "One.", "Two."]);
-    assert_eq!((of("th"), of("td")), (vec!["protocol", "p99 < 10", "a & b"], vec!["4.2 ms"]));
+    assert_eq!(
+        (of("th"), of("td")),
+        (vec!["protocol", "p99 < 10", "a & b"], vec!["4.2 ms"])
+    );
     assert_eq!(find_elements_by_class(&document, "bar").len(), 1);
     let external = ["<script", "<link", "url(", "src=", "href=", "@import"];
     assert!(external.iter().all(|reference| !text.contains(reference)));

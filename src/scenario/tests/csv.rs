@@ -9,11 +9,18 @@ const SCENARIO: &str = "protocol = \"raft\"\n[network]\nlatency = { empirical = 
 fn read_scenario_with_csv(text: &str, table: impl AsRef<[u8]>) -> Result<Scenario, Diagnostics> {
     let table = table.as_ref();
     let open = |name: &str, from: &str| match name {
-        "rtt.csv" => Ok(Opened { path: format!("{from}/{name}"), text: table.to_vec() }),
+        "rtt.csv" => Ok(Opened {
+            path: format!("{from}/{name}"),
+            text: table.to_vec(),
+        }),
         other => Err(format!("there is no {other}")),
     };
     let reader = Reader::new(&PROTOCOLS).opener(&open);
-    reader.read(Source { path: "a.toml", name: "test".to_owned(), text: text.as_bytes() })
+    reader.read(Source {
+        path: "a.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    })
 }
 
 fn read_csv_errors(table: &str) -> Vec<String> {
@@ -21,9 +28,14 @@ fn read_csv_errors(table: &str) -> Vec<String> {
 }
 
 fn list_scenario_errors(text: &str, table: &str) -> Vec<String> {
-    let problems = read_scenario_with_csv(text, table).expect_err(table).problems();
+    let problems = read_scenario_with_csv(text, table)
+        .expect_err(table)
+        .problems();
     let format = |problem: &LocatedError| {
-        format!("{}:{}:{}: {}", problem.path, problem.line, problem.column, problem.message)
+        format!(
+            "{}:{}:{}: {}",
+            problem.path, problem.line, problem.column, problem.message
+        )
     };
     problems.iter().map(format).collect()
 }
@@ -34,12 +46,19 @@ fn csv_samples_have_units_and_counts() {
     let table = "# measured\r\n\r\nrtt_us , count\r\n 500,2\r\n1500 ,1\r\n";
     let scenario = read_scenario_with_csv(SCENARIO, table).expect("valid");
     let samples = LatencySamples::new("rtt.csv", &[(us(500), 2), (us(1_500), 1)]).expect("some");
-    assert_eq!(scenario.network.links.latency, Latency::Empirical(std::sync::Arc::new(samples)));
+    assert_eq!(
+        scenario.network.links.latency,
+        Latency::Empirical(std::sync::Arc::new(samples))
+    );
 }
 
 #[test]
 fn fingerprint_is_independent_of_csv_layout() {
-    let of = |table: &str| read_scenario_with_csv(SCENARIO, table).expect("valid").fingerprint();
+    let of = |table: &str| {
+        read_scenario_with_csv(SCENARIO, table)
+            .expect("valid")
+            .fingerprint()
+    };
     let table = "latency_ms\n1\n2\n";
     assert_eq!(of(table), of("# a comment\nlatency_us\n2000\n1000\n"));
     assert_ne!(of(table), of("latency_ms\n1\n3\n"));
@@ -49,23 +68,43 @@ fn fingerprint_is_independent_of_csv_layout() {
 #[test]
 fn fingerprint_contains_the_latencies_of_a_matrix() {
     let table = "from,to,rtt_ms\nZurich,Zurich,1\nZurich,Ohio,92\nOhio,Zurich,93\nOhio,Ohio,1\n";
-    let of = |table: &str| read_scenario_with_csv(MATRIX, table).expect("valid").list_fingerprints();
+    let of = |table: &str| {
+        read_scenario_with_csv(MATRIX, table)
+            .expect("valid")
+            .list_fingerprints()
+    };
     let known = of(table);
-    let [now, early] = known.as_slice() else { panic!("the text of the file has another fingerprint") };
+    let [now, early] = known.as_slice() else {
+        panic!("the text of the file has another fingerprint")
+    };
     let commented = of(&format!("# measured\n{table}Zurich,Rome,7\n"));
-    assert_eq!((commented.contains(now), commented.contains(early)), (true, false));
+    assert_eq!(
+        (commented.contains(now), commented.contains(early)),
+        (true, false)
+    );
     let slower = of(&table.replace("93", "94"));
     assert!(!slower.contains(now) && !slower.contains(early));
     // Early versions of atropos hashed each line of a latency matrix.
     let scenario = read_scenario_with_csv(MATRIX, table).expect("valid");
     let mut digest = Digest::new();
     table.lines().for_each(|line| digest.write(line.as_bytes()));
-    let topology = scenario.tables.iter().find(|table| table.header == "[topology]").expect("a section");
-    let (_, matrix) = topology.settings.iter().find(|(key, _)| *key == "matrix").expect("a key");
+    let topology = scenario
+        .tables
+        .iter()
+        .find(|table| table.header == "[topology]")
+        .expect("a section");
+    let (_, matrix) = topology
+        .settings
+        .iter()
+        .find(|(key, _)| *key == "matrix")
+        .expect("a key");
     assert_eq!(matrix.file_digest(), Some(digest));
     // A scenario without a matrix has a single fingerprint.
     assert_eq!(
-        read_scenario_with_csv(SCENARIO, "latency_ms\n1\n").expect("valid").list_fingerprints().len(),
+        read_scenario_with_csv(SCENARIO, "latency_ms\n1\n")
+            .expect("valid")
+            .list_fingerprints()
+            .len(),
         1
     );
 }
@@ -73,10 +112,18 @@ fn fingerprint_contains_the_latencies_of_a_matrix() {
 #[test]
 fn errors_in_csv_files_have_lines_and_columns() {
     let errors = read_csv_errors("latency_ms,count\n 1.5, 2\n2,many\n\nNaN,1\n-1,1\n");
-    let [count, number, negative] = errors.as_slice() else { panic!("{errors:?}") };
+    let [count, number, negative] = errors.as_slice() else {
+        panic!("{errors:?}")
+    };
     assert!(count.starts_with("a.toml/rtt.csv:3:3: "), "{count}");
-    assert!(number.starts_with("a.toml/rtt.csv:5:1: ") && number.contains("found `NaN`"), "{number}");
-    assert!(negative.starts_with("a.toml/rtt.csv:6:1: ") && negative.contains("negative"), "{negative}");
+    assert!(
+        number.starts_with("a.toml/rtt.csv:5:1: ") && number.contains("found `NaN`"),
+        "{number}"
+    );
+    assert!(
+        negative.starts_with("a.toml/rtt.csv:6:1: ") && negative.contains("negative"),
+        "{negative}"
+    );
     assert!(read_csv_errors("")[0].starts_with("a.toml/rtt.csv:1:1: this table is empty"));
     assert!(
         read_csv_errors("latency_ms,count\n1,1\n2\n")[0]
@@ -90,60 +137,108 @@ fn errors_in_csv_files_have_lines_and_columns() {
     assert!(read_csv_errors("latency_ms\n1e400\n")[0].contains("expected a number of ms"));
     assert!(read_csv_errors("latency_s\n86401\n")[0].contains("at most 24 hours"));
     assert!(
-        read_csv_errors("latency_ms,count\n1,18446744073709551615\n2,1\n")[0].contains("too many samples")
+        read_csv_errors("latency_ms,count\n1,18446744073709551615\n2,1\n")[0]
+            .contains("too many samples")
     );
 }
 
 #[test]
 fn error_for_missing_csv_file_points_to_its_name() {
     let text = SCENARIO.replace("rtt.csv", "none.csv");
-    let problems = read_scenario_with_csv(&text, "").expect_err("an error").problems();
-    assert_eq!((problems[0].line, problems[0].column, problems.len()), (3, 25, 1));
-    assert!(problems[0].message.contains("there is no none.csv"), "{}", problems[0].message);
-    let source = Source { path: "a.toml", name: "test".to_owned(), text: SCENARIO.as_bytes() };
+    let problems = read_scenario_with_csv(&text, "")
+        .expect_err("an error")
+        .problems();
+    assert_eq!(
+        (problems[0].line, problems[0].column, problems.len()),
+        (3, 25, 1)
+    );
+    assert!(
+        problems[0].message.contains("there is no none.csv"),
+        "{}",
+        problems[0].message
+    );
+    let source = Source {
+        path: "a.toml",
+        name: "test".to_owned(),
+        text: SCENARIO.as_bytes(),
+    };
     assert!(read(source, &PROTOCOLS).is_err());
 }
 
-const MATRIX: &str = "protocol = \"raft\"\nnodes = 3\n[topology]\nnodes = [\"Zurich/a\", \"Ohio/a\", \"Ohio/b\"]\n\
-                      matrix = \"rtt.csv\"\n[raft]\nelection_timeout_min = \"1s\"\nelection_timeout_max = \"2s\"\n";
+const MATRIX: &str = "protocol = \"raft\"\n\
+     nodes = 3\n\
+     [topology]\n\
+     nodes = [\"Zurich/a\", \"Ohio/a\", \"Ohio/b\"]\n\
+     matrix = \"rtt.csv\"\n\
+     [raft]\n\
+     election_timeout_min = \"1s\"\n\
+     election_timeout_max = \"2s\"\n";
 
 fn encode_as_utf16(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
 /// Returns the table in the export formats of spreadsheets, editors and statistics programs.
-fn export_table_in_all_formats(header: &[&str], rows: &[Vec<String>]) -> Vec<(&'static str, Vec<u8>)> {
+fn export_table_in_all_formats(
+    header: &[&str],
+    rows: &[Vec<String>],
+) -> Vec<(&'static str, Vec<u8>)> {
     let table = |header: &[String], separator: &str, end: &str, cell: fn(&str) -> String| {
-        let rows = [header.to_vec()]
-            .into_iter()
-            .chain(rows.iter().map(|row| row.iter().map(|text| cell(text)).collect()));
-        rows.map(|row: Vec<String>| row.join(separator) + end).collect::<String>()
+        let rows = [header.to_vec()].into_iter().chain(
+            rows.iter()
+                .map(|row| row.iter().map(|text| cell(text)).collect()),
+        );
+        rows.map(|row: Vec<String>| row.join(separator) + end)
+            .collect::<String>()
     };
     let owned: Vec<String> = header.iter().map(|name| (*name).to_owned()).collect();
     let plain = table(&owned, ",", "\n", str::to_owned);
     let quoted: Vec<String> = header.iter().map(|name| format!("{name:?}")).collect();
     let capitals: Vec<String> = header.iter().map(|name| name.to_uppercase()).collect();
-    let words: Vec<String> = header.iter().map(|name| name.replace("_ms", " (ms)")).collect();
+    let words: Vec<String> = header
+        .iter()
+        .map(|name| name.replace("_ms", " (ms)"))
+        .collect();
     let empty = ",".repeat(header.len() - 1);
     let tabs = table(&owned, "\t", "\r\n", str::to_owned);
-    let exponent = |cell: &str| cell.parse::<f64>().map_or(cell.to_owned(), |value| format!("{value:E}"));
+    let exponent = |cell: &str| {
+        cell.parse::<f64>()
+            .map_or(cell.to_owned(), |value| format!("{value:E}"))
+    };
     let more = |name: &str, cell: &str| {
-        plain.replacen('\n', &format!("{name}\n"), 1).replace("5\n", &format!("5{cell}\n"))
+        plain
+            .replacen('\n', &format!("{name}\n"), 1)
+            .replace("5\n", &format!("5{cell}\n"))
     };
     let texts = [
         ("plain", plain.clone()),
-        ("quoted", table(&quoted, ",", "\r\n", |cell| format!("{cell:?}"))),
+        (
+            "quoted",
+            table(&quoted, ",", "\r\n", |cell| format!("{cell:?}")),
+        ),
         ("semicolons", table(&owned, ";", "\n", str::to_owned)),
-        ("decimal commas", table(&owned, ";", "\n", |cell| cell.replace('.', ","))),
+        (
+            "decimal commas",
+            table(&owned, ";", "\n", |cell| cell.replace('.', ",")),
+        ),
         ("tabs", tabs.clone()),
         ("spaces", table(&owned, " , ", "\n", str::to_owned)),
         ("capitals", table(&capitals, ",", "\n", str::to_owned)),
         ("words", table(&words, ",", "\n", str::to_owned)),
-        ("a title", format!("Latency report{empty}\n{empty}\n{plain}")),
+        (
+            "a title",
+            format!("Latency report{empty}\n{empty}\n{plain}"),
+        ),
         ("how to separate", format!("sep=,\n{plain}")),
-        ("empty rows", plain.replace('\n', &format!("\n\n{empty}\n  \n"))),
+        (
+            "empty rows",
+            plain.replace('\n', &format!("\n\n{empty}\n  \n")),
+        ),
         ("an empty column", plain.replace('\n', ",\n")),
-        ("a column of remarks", more(",remark", ",\"see, \"\"below\"\"\"")),
+        (
+            "a column of remarks",
+            more(",remark", ",\"see, \"\"below\"\"\""),
+        ),
         ("exponents", table(&owned, ",", "\n", exponent)),
         ("old line ends", plain.replace('\n', "\r")),
         ("a byte order mark", format!("\u{feff}{plain}")),
@@ -159,17 +254,24 @@ fn export_table_in_all_formats(header: &[&str], rows: &[Vec<String>]) -> Vec<(&'
 }
 
 fn split_csv_rows(rows: &[&str]) -> Vec<Vec<String>> {
-    rows.iter().map(|row| row.split(' ').map(str::to_owned).collect()).collect()
+    rows.iter()
+        .map(|row| row.split(' ').map(str::to_owned).collect())
+        .collect()
 }
 
 #[test]
 fn csv_tables_are_read_in_all_export_formats() {
     let samples = split_csv_rows(&["1 0.5", "10 12.25", "3 7.5"]);
-    let matrix =
-        split_csv_rows(&["Zurich Zurich 0.5", "Zurich Ohio 92.25", "Ohio Zurich 93.5", "Ohio Ohio 1.5"]);
-    for (text, header, rows) in
-        [(SCENARIO, &["count", "rtt_ms"][..], samples), (MATRIX, &["from", "to", "rtt_ms"], matrix)]
-    {
+    let matrix = split_csv_rows(&[
+        "Zurich Zurich 0.5",
+        "Zurich Ohio 92.25",
+        "Ohio Zurich 93.5",
+        "Ohio Ohio 1.5",
+    ]);
+    for (text, header, rows) in [
+        (SCENARIO, &["count", "rtt_ms"][..], samples),
+        (MATRIX, &["from", "to", "rtt_ms"], matrix),
+    ] {
         let mut first = None;
         for (way, table) in export_table_in_all_formats(header, &rows) {
             let read = read_scenario_with_csv(text, &table);
@@ -199,19 +301,40 @@ fn spreadsheet_error_values_are_not_comments() {
         "#¡DIV/0!",
     ];
     for value in values {
-        let errors = read_csv_errors(&format!("latency_ms,count\n0.5,1\n# a comment\n{value},7\n"));
-        assert!(errors.len() == 1 && errors[0].starts_with("a.toml/rtt.csv:4:1: "), "{value}: {errors:?}");
-        assert!(errors[0].contains(&format!("found `{value}`")), "{errors:?}");
+        let errors = read_csv_errors(&format!(
+            "latency_ms,count\n0.5,1\n# a comment\n{value},7\n"
+        ));
+        assert!(
+            errors.len() == 1 && errors[0].starts_with("a.toml/rtt.csv:4:1: "),
+            "{value}: {errors:?}"
+        );
+        assert!(
+            errors[0].contains(&format!("found `{value}`")),
+            "{errors:?}"
+        );
         let errors = read_csv_errors(&format!("latency_ms\n{value}\n0.5\n"));
-        assert!(errors.len() == 1 && errors[0].starts_with("a.toml/rtt.csv:2:1: "), "{value}: {errors:?}");
-        let errors = list_scenario_errors(MATRIX, &format!("from\tto\trtt_ms\n{value}\tOhio\t92\n"));
-        assert!(errors.len() == 1 && errors[0].starts_with("a.toml/rtt.csv:2:1: "), "{value}: {errors:?}");
+        assert!(
+            errors.len() == 1 && errors[0].starts_with("a.toml/rtt.csv:2:1: "),
+            "{value}: {errors:?}"
+        );
+        let errors =
+            list_scenario_errors(MATRIX, &format!("from\tto\trtt_ms\n{value}\tOhio\t92\n"));
+        assert!(
+            errors.len() == 1 && errors[0].starts_with("a.toml/rtt.csv:2:1: "),
+            "{value}: {errors:?}"
+        );
     }
     read_scenario_with_csv(SCENARIO, "99_ms,count\n0.5 ms,3\n").expect("a percentile");
-    read_scenario_with_csv(SCENARIO, "#latency_ms,count\n#### measured ####\n#1,2\nlatency_ms\n0.5\n")
-        .expect("comments above the header");
-    read_scenario_with_csv(SCENARIO, "latency_ms,count\n#\n#0.5,x\n  # it's \"old\n0.5,1\n## end\n")
-        .expect("comments below the header");
+    read_scenario_with_csv(
+        SCENARIO,
+        "#latency_ms,count\n#### measured ####\n#1,2\nlatency_ms\n0.5\n",
+    )
+    .expect("comments above the header");
+    read_scenario_with_csv(
+        SCENARIO,
+        "latency_ms,count\n#\n#0.5,x\n  # it's \"old\n0.5,1\n## end\n",
+    )
+    .expect("comments below the header");
 }
 
 #[test]
@@ -231,62 +354,115 @@ fn titles_with_numbers_are_skipped() {
     ] {
         let titled = read_scenario_with_csv(text, format!("{title}\n{table}"));
         let titled = titled.unwrap_or_else(|found| panic!("{title}: {}", found.render(false)));
-        assert_eq!(titled.fingerprint(), read_scenario_with_csv(text, table).expect("valid").fingerprint());
+        assert_eq!(
+            titled.fingerprint(),
+            read_scenario_with_csv(text, table)
+                .expect("valid")
+                .fingerprint()
+        );
     }
-    for text in
-        ["New York,50\nhost,latency_ms\nOhio,1\n", "50 ms\nlatency_ms\n1\n", "50,\nlatency_ms,count\n1,3\n"]
-    {
+    for text in [
+        "New York,50\nhost,latency_ms\nOhio,1\n",
+        "50 ms\nlatency_ms\n1\n",
+        "50,\nlatency_ms,count\n1,3\n",
+    ] {
         let errors = read_csv_errors(text);
-        assert!(errors[0].contains("this row is above the header"), "{errors:?}");
+        assert!(
+            errors[0].contains("this row is above the header"),
+            "{errors:?}"
+        );
     }
 }
 
 #[test]
 fn error_explains_rows_that_are_almost_comments() {
     let errors = list_scenario_errors(MATRIX, "from,to,rtt_ms\n#Zurich,Ohio,92\n");
-    assert!(errors[0].ends_with("found `#Zurich`; to leave out this row, begin it with `#` and a space"));
+    assert!(
+        errors[0]
+            .ends_with("found `#Zurich`; to leave out this row, begin it with `#` and a space")
+    );
     let errors = read_csv_errors("latency_ms,count\n#x,1\n");
-    assert!(errors[0].ends_with("found `#x`; to leave out this row, begin it with `#` and a space"));
+    assert!(
+        errors[0].ends_with("found `#x`; to leave out this row, begin it with `#` and a space")
+    );
 }
 
 #[test]
 fn invisible_characters_are_removed_or_named() {
     let matrix = "from,to,rtt_ms\nZurich,Zurich,1\nZurich,Ohio,92\nOhio,Zurich,93\nOhio,Ohio,1\n";
-    let of = |table: &str| read_scenario_with_csv(MATRIX, table).expect(table).fingerprint();
+    let of = |table: &str| {
+        read_scenario_with_csv(MATRIX, table)
+            .expect(table)
+            .fingerprint()
+    };
     assert_eq!(
-        of(&matrix.replace("Ohio", "\u{200b}Ohio\u{a0}").replace("to,", "\"to\u{feff}\",")),
+        of(&matrix
+            .replace("Ohio", "\u{200b}Ohio\u{a0}")
+            .replace("to,", "\"to\u{feff}\",")),
         of(matrix)
     );
     let errors = list_scenario_errors(MATRIX, &matrix.replace("Ohio", "Oh\u{200b}io"));
-    assert!(errors[0].ends_with("; found the invisible character U+200B zero-width space"), "{errors:?}");
+    assert!(
+        errors[0].ends_with("; found the invisible character U+200B zero-width space"),
+        "{errors:?}"
+    );
     for (text, place, name) in [
         ("protocol =\u{a0}\"raft\"", "1:11", "U+00A0 no-break space"),
         ("protocol\u{a0}= \"raft\"", "1:9", "U+00A0 no-break space"),
-        ("protocol = \"raft\u{200b}\"", "1:12", "U+200B zero-width space"),
-        ("protocol = \"raft\"\nnodes = 5\u{a0}", "2:9", "U+00A0 no-break space"),
+        (
+            "protocol = \"raft\u{200b}\"",
+            "1:12",
+            "U+200B zero-width space",
+        ),
+        (
+            "protocol = \"raft\"\nnodes = 5\u{a0}",
+            "2:9",
+            "U+00A0 no-break space",
+        ),
         ("protocol = \"raft\"\n\u{feff}nodes = 5", "2:1", "U+FEFF"),
     ] {
         let errors = list_scenario_errors(text, "");
-        assert!(errors[0].starts_with(&format!("a.toml:{place}: ")), "{errors:?}");
-        assert!(errors[0].ends_with(&format!("; found the invisible character {name}")), "{errors:?}");
+        assert!(
+            errors[0].starts_with(&format!("a.toml:{place}: ")),
+            "{errors:?}"
+        );
+        assert!(
+            errors[0].ends_with(&format!("; found the invisible character {name}")),
+            "{errors:?}"
+        );
         assert!(!errors[0].contains("text needs quotes"), "{errors:?}");
     }
     let errors = list_scenario_errors("\u{feff}protcol = \"raft\"", "");
-    assert!(!errors.iter().any(|error| error.contains("invisible")), "{errors:?}");
+    assert!(
+        !errors.iter().any(|error| error.contains("invisible")),
+        "{errors:?}"
+    );
 }
 
 #[test]
 fn number_format_is_inferred_from_the_whole_csv_file() {
     let latency = |table: &str| {
         let read = read_scenario_with_csv(SCENARIO, table);
-        read.unwrap_or_else(|found| panic!("{table}: {}", found.render(false))).network.links.latency
+        read.unwrap_or_else(|found| panic!("{table}: {}", found.render(false)))
+            .network
+            .links
+            .latency
     };
     for (table, plain) in [
-        ("latency_ms;count\n1,5;1.000\n2,5;250\n", "latency_ms,count\n1.5,1000\n2.5,250\n"),
-        ("latency_ms\tcount\n1.5\t1,000\n2.5\t250\n", "latency_ms,count\n1.5,1000\n2.5,250\n"),
+        (
+            "latency_ms;count\n1,5;1.000\n2,5;250\n",
+            "latency_ms,count\n1.5,1000\n2.5,250\n",
+        ),
+        (
+            "latency_ms\tcount\n1.5\t1,000\n2.5\t250\n",
+            "latency_ms,count\n1.5,1000\n2.5,250\n",
+        ),
         ("load;latency_us\n0,5;1.250\n", "latency_us\n1250\n"),
         ("load;latency_ms\n0,5;1,250\n", "latency_ms\n1.25\n"),
-        ("latency_ms,count\n1.250,1.000\n", "latency_ms,count\n1.25,1\n"),
+        (
+            "latency_ms,count\n1.250,1.000\n",
+            "latency_ms,count\n1.25,1\n",
+        ),
         // German spreadsheets write a single column without quotes.
         ("latency_ms\n0,5\n1\n12,25\n", "latency_ms\n0.5\n1\n12.25\n"),
         ("latency_ms\n1.250\n", "latency_ms\n1.25\n"),
@@ -295,48 +471,128 @@ fn number_format_is_inferred_from_the_whole_csv_file() {
         assert_eq!(latency(table), latency(plain), "{table}");
     }
     let rows = "Zurich;Zurich;1;0,5\nZurich;Ohio;92.250;7\nOhio;Zurich;93;7\nOhio;Ohio;1;0,5\n";
-    let network =
-        |table: &str| read_scenario_with_csv(MATRIX, table).unwrap_or_else(|error| panic!("{error}")).network;
+    let network = |table: &str| {
+        read_scenario_with_csv(MATRIX, table)
+            .unwrap_or_else(|error| panic!("{error}"))
+            .network
+    };
     let matrix = format!("from;to;rtt_us;distance\n{rows}");
-    assert_eq!(network(&matrix), network(&matrix.replace("92.250", "92250")));
+    assert_eq!(
+        network(&matrix),
+        network(&matrix.replace("92.250", "92250"))
+    );
 }
 
 #[test]
 fn ambiguous_csv_tables_are_errors() {
     for (text, table, place, why) in [
-        (SCENARIO, "latency_ms;count\n1,234;1\n", "2:1", "a fraction or thousands"),
-        (SCENARIO, "latency_ms;count\n2;1.000\n3;250\n", "2:3", "write 1.0000 for the fraction, or 1000"),
-        (SCENARIO, "latency_ms,times\n1.5,3\n2.5,4\n", "1:12", "rename it to `count`"),
-        (SCENARIO, "latency_ms,rtt_us\n1.5,3\n", "1:1", "one column named after its unit"),
-        (SCENARIO, "latency_ms\n1,234\n", "2:1", "a fraction or thousands"),
+        (
+            SCENARIO,
+            "latency_ms;count\n1,234;1\n",
+            "2:1",
+            "a fraction or thousands",
+        ),
+        (
+            SCENARIO,
+            "latency_ms;count\n2;1.000\n3;250\n",
+            "2:3",
+            "write 1.0000 for the fraction, or 1000",
+        ),
+        (
+            SCENARIO,
+            "latency_ms,times\n1.5,3\n2.5,4\n",
+            "1:12",
+            "rename it to `count`",
+        ),
+        (
+            SCENARIO,
+            "latency_ms,rtt_us\n1.5,3\n",
+            "1:1",
+            "one column named after its unit",
+        ),
+        (
+            SCENARIO,
+            "latency_ms\n1,234\n",
+            "2:1",
+            "a fraction or thousands",
+        ),
         (SCENARIO, "latency_ms\n1,5\n1.5,3\n", "3:1", "found `1.5,3`"),
-        (SCENARIO, "1.5,3\nlatency_ms,count\n1.5,3\n", "1:1", "rows above it are not read"),
-        (SCENARIO, "Ohio,1\nhost,latency_ms\nZurich,2\n", "1:1", "if this row is a title, begin it with `#`"),
-        (MATRIX, "Ohio,Ohio,1\nfrom,to,rtt_ms\nZurich,Ohio,92\n", "1:1", "rows above it are not read"),
-        (SCENARIO, "latency_ms,remark\n1.5,\"open\n2.5,x\n", "2:5", "two quotes for each quote inside"),
-        (MATRIX, "from,to,rtt_ms\nZurich,Ohio,92,5\n", "2:1", "expected 3 cells"),
-        (MATRIX, "from,to,rtt_ms,best_ms\nZurich,Ohio,92,90\n", "", "`rtt_ms` or `best_ms`"),
-        (MATRIX, "from,to,rtt_ms\nTotal,,92\n", "2:7", "expected a region"),
+        (
+            SCENARIO,
+            "1.5,3\nlatency_ms,count\n1.5,3\n",
+            "1:1",
+            "rows above it are not read",
+        ),
+        (
+            SCENARIO,
+            "Ohio,1\nhost,latency_ms\nZurich,2\n",
+            "1:1",
+            "if this row is a title, begin it with `#`",
+        ),
+        (
+            MATRIX,
+            "Ohio,Ohio,1\nfrom,to,rtt_ms\nZurich,Ohio,92\n",
+            "1:1",
+            "rows above it are not read",
+        ),
+        (
+            SCENARIO,
+            "latency_ms,remark\n1.5,\"open\n2.5,x\n",
+            "2:5",
+            "two quotes for each quote inside",
+        ),
+        (
+            MATRIX,
+            "from,to,rtt_ms\nZurich,Ohio,92,5\n",
+            "2:1",
+            "expected 3 cells",
+        ),
+        (
+            MATRIX,
+            "from,to,rtt_ms,best_ms\nZurich,Ohio,92,90\n",
+            "",
+            "`rtt_ms` or `best_ms`",
+        ),
+        (
+            MATRIX,
+            "from,to,rtt_ms\nTotal,,92\n",
+            "2:7",
+            "expected a region",
+        ),
     ] {
         let errors = list_scenario_errors(text, table);
-        let place =
-            if place.is_empty() { "a.toml:5:10: ".to_owned() } else { format!("a.toml/rtt.csv:{place}: ") };
-        assert!(errors[0].starts_with(&place) && errors[0].contains(why), "{table}: {errors:?}");
+        let place = if place.is_empty() {
+            "a.toml:5:10: ".to_owned()
+        } else {
+            format!("a.toml/rtt.csv:{place}: ")
+        };
+        assert!(
+            errors[0].starts_with(&place) && errors[0].contains(why),
+            "{table}: {errors:?}"
+        );
     }
 }
 
 /// macOS and some databases save `ü` as `u` and U+0308.
 #[test]
 fn error_explains_region_names_that_look_the_same() {
-    for (city, saved) in
-        [("Zürich", "Zu\u{308}rich"), ("Łódź", "Ło\u{301}dz\u{301}"), ("서울", "서\u{110b}\u{116e}\u{11af}")]
-    {
+    for (city, saved) in [
+        ("Zürich", "Zu\u{308}rich"),
+        ("Łódź", "Ło\u{301}dz\u{301}"),
+        ("서울", "서\u{110b}\u{116e}\u{11af}"),
+    ] {
         let rows = format!("{saved},{saved},1\n{saved},Ohio,92\nOhio,{saved},93\nOhio,Ohio,1\n");
-        let errors =
-            list_scenario_errors(&MATRIX.replace("Zurich", city), &format!("from,to,rtt_ms\n{rows}"));
-        let expected =
-            format!("unknown region `{city}`: the matrix has no such region; `{saved}` looks the same");
-        assert!(errors.len() == 1 && errors[0].contains(&expected), "{errors:?}");
+        let errors = list_scenario_errors(
+            &MATRIX.replace("Zurich", city),
+            &format!("from,to,rtt_ms\n{rows}"),
+        );
+        let expected = format!(
+            "unknown region `{city}`: the matrix has no such region; `{saved}` looks the same"
+        );
+        assert!(
+            errors.len() == 1 && errors[0].contains(&expected),
+            "{errors:?}"
+        );
     }
     let errors = list_scenario_errors(MATRIX, "from,to,rtt_ms\nZürich,Ohio,92\n");
     assert!(errors[0].contains("did you mean `Zürich`?"), "{errors:?}");
@@ -345,8 +601,11 @@ fn error_explains_region_names_that_look_the_same() {
 #[test]
 fn latency_matrix_uses_its_only_numeric_column() {
     let plain = "from,to,rtt_ms\nZurich,Zurich,1\nZurich,Ohio,92\nOhio,Zurich,93\nOhio,Ohio,1\n";
-    let more = "nr,from,to,source,rtt_ms,last_s\n1,Zurich,Zurich,ping,1,\n2,Zurich,Ohio,ping,92,\n3,Ohio,Zurich,ping,93,old\n\
-                4,Ohio,Ohio,ping,1,\n";
+    let more = "nr,from,to,source,rtt_ms,last_s\n\
+         1,Zurich,Zurich,ping,1,\n\
+         2,Zurich,Ohio,ping,92,\n\
+         3,Ohio,Zurich,ping,93,old\n\
+         4,Ohio,Ohio,ping,1,\n";
     let network = |table| {
         read_scenario_with_csv(MATRIX, table)
             .unwrap_or_else(|found| panic!("{}", found.render(false)))

@@ -2,30 +2,59 @@
 
 use super::*;
 
-const BASE: &str = "protocol = \"raft\"\nnodes = 3\n[network]\nloss = 0.1\nlatency = { uniform = [\"1ms\", \"2ms\"] }\n\
-    [expect]\nverdict = \"invalid\"\ncheck = \"linearizability\"\n[[faults]]\nkind = \"heal\"\nat = \"1s\"\n";
+const BASE: &str = "protocol = \"raft\"\n\
+     nodes = 3\n\
+     [network]\n\
+     loss = 0.1\n\
+     latency = { uniform = [\"1ms\", \"2ms\"] }\n\
+     [expect]\n\
+     verdict = \"invalid\"\n\
+     check = \"linearizability\"\n\
+     [[faults]]\n\
+     kind = \"heal\"\n\
+     at = \"1s\"\n";
 
 fn create_in_memory_file_opener<'a>(
     files: &'a [(&'a str, &'a str)],
 ) -> impl Fn(&str, &str) -> Result<Opened, String> + 'a {
     |base, _| {
-        let found = files.iter().find(|(path, _)| *path == base).ok_or("there is no such file")?;
-        Ok(Opened { path: base.to_owned(), text: found.1.as_bytes().to_vec() })
+        let found = files
+            .iter()
+            .find(|(path, _)| *path == base)
+            .ok_or("there is no such file")?;
+        Ok(Opened {
+            path: base.to_owned(),
+            text: found.1.as_bytes().to_vec(),
+        })
     }
 }
 
-fn read_files_with_overrides(files: &[(&str, &str)], set: &[&str]) -> Result<Scenario, Diagnostics> {
+fn read_files_with_overrides(
+    files: &[(&str, &str)],
+    set: &[&str],
+) -> Result<Scenario, Diagnostics> {
     let (path, text) = files[0];
     let set: Vec<String> = set.iter().map(|&text| text.to_owned()).collect();
     let open = create_in_memory_file_opener(files);
     let reader = Reader::new(&PROTOCOLS).set(&set).opener(&open);
-    reader.read(Source { path, name: "test".to_owned(), text: text.as_bytes() })
+    reader.read(Source {
+        path,
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    })
 }
 
 /// Returns the first error as `path:line:column: message`, and the number of errors.
 fn read_first_error(files: &[(&str, &str)], set: &[&str]) -> (String, usize) {
-    let problems = read_files_with_overrides(files, set).expect_err("an error").problems();
-    let LocatedError { path, line, column, message } = &problems[0];
+    let problems = read_files_with_overrides(files, set)
+        .expect_err("an error")
+        .problems();
+    let LocatedError {
+        path,
+        line,
+        column,
+        message,
+    } = &problems[0];
     (format!("{path}:{line}:{column}: {message}"), problems.len())
 }
 
@@ -38,18 +67,41 @@ fn assert_single_error(files: &[(&str, &str)], set: &[&str], expected: &str) {
 
 #[test]
 fn sections_are_merged_and_lists_are_replaced() {
-    let child = "extends = \"base\"\nnodes = 5\nfaults = []\n[network]\nlatency = { lognormal = { median = \"3ms\", sigma = 1 } }\n\
-        [expect]\nverdict = \"valid\"\n";
-    let scenario = read_files_with_overrides(&[("child", child), ("base", BASE)], &[]).expect("valid");
+    let child = "extends = \"base\"\n\
+         nodes = 5\n\
+         faults = []\n\
+         [network]\n\
+         latency = { lognormal = { median = \"3ms\", sigma = 1 } }\n\
+         [expect]\n\
+         verdict = \"valid\"\n";
+    let scenario =
+        read_files_with_overrides(&[("child", child), ("base", BASE)], &[]).expect("valid");
     assert_eq!((scenario.nodes, scenario.faults.len()), (5, 0));
     let links = &scenario.network.links;
-    assert_eq!(links.loss, crate::base::Probability::new(0.1).expect("in range"));
-    assert_eq!(links.latency, Latency::Lognormal { median: SimDuration::from_ms(3), sigma: 1.0 });
-    assert_eq!(scenario.expect, Some(ExpectedVerdict { verdict: "valid".to_owned(), check: None }));
+    assert_eq!(
+        links.loss,
+        crate::base::Probability::new(0.1).expect("in range")
+    );
+    assert_eq!(
+        links.latency,
+        Latency::Lognormal {
+            median: SimDuration::from_ms(3),
+            sigma: 1.0
+        }
+    );
+    assert_eq!(
+        scenario.expect,
+        Some(ExpectedVerdict {
+            verdict: "valid".to_owned(),
+            check: None
+        })
+    );
     let grandchild = "extends = \"child\"\n";
-    let same =
-        read_files_with_overrides(&[("grandchild", grandchild), ("child", child), ("base", BASE)], &[])
-            .expect("valid");
+    let same = read_files_with_overrides(
+        &[("grandchild", grandchild), ("child", child), ("base", BASE)],
+        &[],
+    )
+    .expect("valid");
     assert_eq!(same, scenario);
 }
 
@@ -65,15 +117,25 @@ fn errors_show_the_file_that_contains_them() {
     let child = "extends = \"base\"\nnetwork.loss = 0.2\n";
     assert!(read_files_with_overrides(&[("child", child), ("base", &base)], &[]).is_ok());
     let child = "extends = \"base\"\n[network]\nlos = 1\n";
-    assert_single_error(&[("child", child), ("base", BASE)], &[], "child:3:1: unknown key `los`");
+    assert_single_error(
+        &[("child", child), ("base", BASE)],
+        &[],
+        "child:3:1: unknown key `los`",
+    );
     assert_single_error(
         &[("child", "extends = \"base\"\n"), ("base", "nodes = ")],
         &[],
         "base:1:9: this is not TOML",
     );
-    let shown = read_files_with_overrides(&[("child", "extends = \"base\"\n"), ("base", &base)], &[])
-        .expect_err("an error");
-    assert!(shown.render(false).contains("note: this file is extended by `child`"), "{shown}");
+    let shown =
+        read_files_with_overrides(&[("child", "extends = \"base\"\n"), ("base", &base)], &[])
+            .expect_err("an error");
+    assert!(
+        shown
+            .render(false)
+            .contains("note: this file is extended by `child`"),
+        "{shown}"
+    );
 }
 
 #[test]
@@ -84,34 +146,73 @@ fn conflict_between_files_shows_both_files() {
         .expect_err("an error")
         .render(false);
     assert!(shown.contains("--> child:3:1"), "{shown}");
-    assert!(shown.contains("base:3:") && shown.contains("`election_timeout_min` is set here"), "{shown}");
+    assert!(
+        shown.contains("base:3:") && shown.contains("`election_timeout_min` is set here"),
+        "{shown}"
+    );
 }
 
 #[test]
 fn invalid_base_file_references_are_rejected() {
-    assert_single_error(&[("a", "extends = \"b\"\n")], &[], "a:1:11: cannot read `b`: there is no such file");
-    assert_single_error(&[("a", "extends = \"a\"\n")], &[], "a:1:11: a scenario cannot extend itself");
-    let round = [("a", "extends = \"b\"\n"), ("b", "extends = \"c\"\n"), ("c", "extends = \"b\"\n")];
+    assert_single_error(
+        &[("a", "extends = \"b\"\n")],
+        &[],
+        "a:1:11: cannot read `b`: there is no such file",
+    );
+    assert_single_error(
+        &[("a", "extends = \"a\"\n")],
+        &[],
+        "a:1:11: a scenario cannot extend itself",
+    );
+    let round = [
+        ("a", "extends = \"b\"\n"),
+        ("b", "extends = \"c\"\n"),
+        ("c", "extends = \"b\"\n"),
+    ];
     assert_single_error(&round, &[], "c:1:11: a scenario cannot extend itself");
-    assert_single_error(&[("a", "extends = 5\n")], &[], "a:1:11: wrong type for `extends`");
-    assert_single_error(&[("a", "extends = \"\"\n")], &[], "a:1:11: invalid value for `extends`");
-    let deep: Vec<(String, String)> =
-        (0..20).map(|n| (n.to_string(), format!("extends = \"{}\"\n", n + 1))).collect();
+    assert_single_error(
+        &[("a", "extends = 5\n")],
+        &[],
+        "a:1:11: wrong type for `extends`",
+    );
+    assert_single_error(
+        &[("a", "extends = \"\"\n")],
+        &[],
+        "a:1:11: invalid value for `extends`",
+    );
+    let deep: Vec<(String, String)> = (0..20)
+        .map(|n| (n.to_string(), format!("extends = \"{}\"\n", n + 1)))
+        .collect();
     let deep: Vec<(&str, &str)> = deep.iter().map(|(path, text)| (&**path, &**text)).collect();
     assert_single_error(&deep, &[], "15:1:11: too many files");
-    let alone =
-        read_scenario_from_text("protocol = \"raft\"\nextends = \"x\"").expect_err("no function opens files");
-    assert!(alone.problems()[0].message.contains("no other file can be opened"), "{alone}");
+    let alone = read_scenario_from_text("protocol = \"raft\"\nextends = \"x\"")
+        .expect_err("no function opens files");
+    assert!(
+        alone.problems()[0]
+            .message
+            .contains("no other file can be opened"),
+        "{alone}"
+    );
 }
 
 #[test]
 fn command_line_overrides_scenario_files() {
     let files = [("base", BASE)];
-    let scenario = read_files_with_overrides(&files, &["network.loss=0.05", "duration=10s", "seed=0x2a"])
-        .expect("valid");
-    assert_eq!(scenario.network.links.loss, crate::base::Probability::new(0.05).expect("in range"));
-    assert_eq!((scenario.duration, scenario.seed), (SimDuration::from_secs(10), Seed(42)));
-    assert_eq!(scenario.overrides, ["network.loss=0.05", "duration=10s", "seed=0x2a"]);
+    let scenario =
+        read_files_with_overrides(&files, &["network.loss=0.05", "duration=10s", "seed=0x2a"])
+            .expect("valid");
+    assert_eq!(
+        scenario.network.links.loss,
+        crate::base::Probability::new(0.05).expect("in range")
+    );
+    assert_eq!(
+        (scenario.duration, scenario.seed),
+        (SimDuration::from_secs(10), Seed(42))
+    );
+    assert_eq!(
+        scenario.overrides,
+        ["network.loss=0.05", "duration=10s", "seed=0x2a"]
+    );
     let scenario = read_files_with_overrides(
         &files,
         &[
@@ -124,10 +225,19 @@ fn command_line_overrides_scenario_files() {
     );
     let scenario = scenario.expect("valid");
     let (min, mean) = (SimDuration::from_ms(1), SimDuration::from_ms(2));
-    assert_eq!(scenario.network.links.latency, Latency::Exponential { min, mean });
+    assert_eq!(
+        scenario.network.links.latency,
+        Latency::Exponential { min, mean }
+    );
     assert_eq!(scenario.protocol_settings.bool("pre_vote"), Some(true));
-    assert_eq!(scenario.faults[0].when.first, Some(crate::base::SimTime::from_ns(2_000_000_000)));
-    assert_eq!(scenario.faults[1].lasts, Some(SimDuration::from_secs(1).into()));
+    assert_eq!(
+        scenario.faults[0].when.first,
+        Some(crate::base::SimTime::from_ns(2_000_000_000))
+    );
+    assert_eq!(
+        scenario.faults[1].lasts,
+        Some(SimDuration::from_secs(1).into())
+    );
 }
 
 #[test]
@@ -144,10 +254,17 @@ fn clock_drift_limit_has_two_names() {
     for (base, name) in [(&old_base, "max_drift"), (&new_base, "drift_most")] {
         let upper = format!("extends = \"a\"\nclock.{name} = 500\n");
         assert_eq!(read(&[("b", &upper), ("a", base)], &[]).0, Some(500));
-        assert_eq!(read(&[("a", base)], &[&format!("clock.{name}=500")]).0, Some(500));
+        assert_eq!(
+            read(&[("a", base)], &[&format!("clock.{name}=500")]).0,
+            Some(500)
+        );
     }
     let both = old_base + "clock.max_drift = 500\n";
-    assert_single_error(&[("a", &both)], &[], "a:2:7: conflicting value for `drift_most`");
+    assert_single_error(
+        &[("a", &both)],
+        &[],
+        "a:2:7: conflicting value for `drift_most`",
+    );
 }
 
 #[test]
@@ -166,14 +283,23 @@ fn overrides_can_create_lists_and_contain_spaces() {
         ],
     );
     let scenario = scenario.expect("valid");
-    assert_eq!((scenario.network.overrides.len(), scenario.faults.len()), (1, 2));
+    assert_eq!(
+        (scenario.network.overrides.len(), scenario.faults.len()),
+        (1, 2)
+    );
     assert_eq!(scenario.bugs, ["raft/vote-not-persisted"]);
-    assert_eq!(scenario.network.links.loss, crate::base::Probability::new(0.3).expect("in range"));
+    assert_eq!(
+        scenario.network.links.loss,
+        crate::base::Probability::new(0.3).expect("in range")
+    );
     let (min, max) = (SimDuration::from_ms(1), SimDuration::from_ms(2));
-    assert_eq!(scenario.network.links.latency, Latency::Uniform { min, max });
+    assert_eq!(
+        scenario.network.links.latency,
+        Latency::Uniform { min, max }
+    );
     let (said, _) = read_first_error(&files, &["faults.1.kind=heal"]);
-    let expected =
-        "--set:1:8: there is no entry `1`: the list has 0 entries, numbered from 0; index 0 adds an entry";
+    let expected = "--set:1:8: there is no entry `1`: the list has 0 entries, numbered from 0; \
+         index 0 adds an entry";
     assert!(said.starts_with(expected), "{said}");
     let (said, _) = read_first_error(&files, &["network.loss=  1.7"]);
     assert!(said.starts_with("--set:1:16: invalid value"), "{said}");
@@ -184,13 +310,21 @@ fn conflict_shows_the_position_of_both_values() {
     let base = "protocol = \"raft\"\n[[faults]]\nkind = \"crash\"\ntarget = 3\nat = \"10s\"\n";
     let shown = |child: &str, set: &[&str]| {
         let files = [("child", child), ("base", base)];
-        read_files_with_overrides(&files, set).expect_err("an error").render(false)
+        read_files_with_overrides(&files, set)
+            .expect_err("an error")
+            .render(false)
     };
     let late = shown("extends = \"base\"\n", &["duration=5s"]);
-    assert!(late.contains("--> base:5:6") && late.contains("::: --set:1:10"), "{late}");
+    assert!(
+        late.contains("--> base:5:6") && late.contains("::: --set:1:10"),
+        "{late}"
+    );
     assert!(late.contains("`duration` is set here"), "{late}");
     let few = shown("extends = \"base\"\nnodes = 3\n", &[]);
-    assert!(few.contains("--> base:4:10") && few.contains("::: child:2:9"), "{few}");
+    assert!(
+        few.contains("--> base:4:10") && few.contains("::: child:2:9"),
+        "{few}"
+    );
     assert!(few.contains("`nodes` is set here"), "{few}");
 }
 
@@ -203,7 +337,10 @@ fn errors_in_overrides_have_column_numbers() {
         ("netwrok.loss=0.1", "--set:1:1: unknown section `netwrok`"),
         ("duration=10", "--set:1:10: wrong type for `duration`"),
         ("duration=10x", "--set:1:10: `duration` is not a duration"),
-        ("nodes", "--set:1:1: invalid setting `nodes`: expected KEY=VALUE"),
+        (
+            "nodes",
+            "--set:1:1: invalid setting `nodes`: expected KEY=VALUE",
+        ),
         ("=3", "--set:1:1: invalid setting `=3`"),
         ("a b=3", "--set:1:1: invalid setting `a b=3`"),
         ("nodes=", "--set:1:7: wrong type for `nodes`"),
@@ -223,19 +360,36 @@ fn errors_in_overrides_have_column_numbers() {
 
 #[test]
 fn file_can_have_several_expectations() {
-    let text = "[[expect]]\nverdict = \"invalid\"\ncheck = \"linearizability\"\n[[expect]]\nsometimes = \"crashes\"\n\
-        [[expect]]\nsometimes = \"unknown\"\ncheck = \"election-safety\"\n";
+    let text = "[[expect]]\n\
+         verdict = \"invalid\"\n\
+         check = \"linearizability\"\n\
+         [[expect]]\n\
+         sometimes = \"crashes\"\n\
+         [[expect]]\n\
+         sometimes = \"unknown\"\n\
+         check = \"election-safety\"\n";
     let scenario = read_scenario_from_text(&format!("protocol = \"raft\"\n{text}")).expect("valid");
     assert_eq!(scenario.expect.expect("a verdict").verdict, "invalid");
-    let seen: Vec<_> = scenario.sometimes.iter().map(|each| (&*each.sight, each.check.as_deref())).collect();
-    assert_eq!(seen, [("crashes", None), ("unknown", Some("election-safety"))]);
+    let seen: Vec<_> = scenario
+        .sometimes
+        .iter()
+        .map(|each| (&*each.sight, each.check.as_deref()))
+        .collect();
+    assert_eq!(
+        seen,
+        [("crashes", None), ("unknown", Some("election-safety"))]
+    );
 }
 
 #[test]
 fn contradictory_expectations_are_errors() {
     for (text, place, words) in [
         ("[expect]", (2, 2), "needs `verdict` or `sometimes`"),
-        ("[expect]\nverdict = \"valid\"\nsometimes = \"crashes\"", (4, 1), "in the same table"),
+        (
+            "[expect]\nverdict = \"valid\"\nsometimes = \"crashes\"",
+            (4, 1),
+            "in the same table",
+        ),
         (
             "[[expect]]\nverdict = \"valid\"\n[[expect]]\nverdict = \"invalid\"",
             (5, 1),
@@ -246,40 +400,89 @@ fn contradictory_expectations_are_errors() {
             (3, 13),
             "unknown observation `crashs`: not a known observation; did you mean `crashes`",
         ),
-        ("[expect]\nsometimes = \"crashes\"\ncheck = \"linearizability\"", (4, 1), "applies to a whole run"),
-        ("[[expect]]\nverdict = \"valid\"\n[[expect]]\nsometimes = \"invalid\"", (5, 13), "can never be met"),
+        (
+            "[expect]\nsometimes = \"crashes\"\ncheck = \"linearizability\"",
+            (4, 1),
+            "applies to a whole run",
+        ),
+        (
+            "[[expect]]\nverdict = \"valid\"\n[[expect]]\nsometimes = \"invalid\"",
+            (5, 13),
+            "can never be met",
+        ),
         ("expect = [3]", (2, 11), "expected a table"),
         ("expect = 3", (2, 1), "`expect` is a section"),
     ] {
-        let problems =
-            read_scenario_from_text(&format!("protocol = \"raft\"\n{text}")).expect_err(text).problems();
-        assert_eq!((problems[0].line, problems[0].column), place, "{text}: {problems:?}");
+        let problems = read_scenario_from_text(&format!("protocol = \"raft\"\n{text}"))
+            .expect_err(text)
+            .problems();
+        assert_eq!(
+            (problems[0].line, problems[0].column),
+            place,
+            "{text}: {problems:?}"
+        );
         assert!(problems[0].message.contains(words), "{text}: {problems:?}");
     }
 }
 
 #[test]
 fn fault_beyond_tolerance_requires_expected_verdict() {
-    let fatal = "protocol = \"paxos\"\n[network]\nloss = 0.1\n[[network.link]]\nduplicate = 0.1\n\
-        [[faults]]\nkind = \"heal\"\nat = \"1s\"\n[[faults]]\nkind = \"crash\"\ntarget = 0\nat = \"1s\"\n";
-    let problems = read_scenario_from_text(fatal).expect_err("fatal").problems();
-    let places: Vec<_> = problems.iter().map(|problem| (problem.line, problem.column)).collect();
+    let fatal = "protocol = \"paxos\"\n\
+         [network]\n\
+         loss = 0.1\n\
+         [[network.link]]\n\
+         duplicate = 0.1\n\
+         [[faults]]\n\
+         kind = \"heal\"\n\
+         at = \"1s\"\n\
+         [[faults]]\n\
+         kind = \"crash\"\n\
+         target = 0\n\
+         at = \"1s\"\n";
+    let problems = read_scenario_from_text(fatal)
+        .expect_err("fatal")
+        .problems();
+    let places: Vec<_> = problems
+        .iter()
+        .map(|problem| (problem.line, problem.column))
+        .collect();
     assert_eq!(places, [(3, 8), (5, 13), (7, 8)]);
-    assert!(problems[0].message.contains("`paxos` does not tolerate `loss`"), "{problems:?}");
+    assert!(
+        problems[0]
+            .message
+            .contains("`paxos` does not tolerate `loss`"),
+        "{problems:?}"
+    );
     assert!(read_scenario_from_text(&format!("{fatal}[expect]\nverdict = \"invalid\"")).is_ok());
     assert!(read_scenario_from_text("protocol = \"paxos\"\n[network]\nloss = 0.0").is_ok());
 }
 
 #[test]
 fn override_can_change_the_kind_of_a_fault() {
-    let text = "protocol = \"raft\"\nduration = \"60s\"\n[[faults]]\nkind = \"partition\"\nisolate = \"leader\"\nevery = \"10s\"\nfor = \"4s\"\n";
+    let text = "protocol = \"raft\"\n\
+         duration = \"60s\"\n\
+         [[faults]]\n\
+         kind = \"partition\"\n\
+         isolate = \"leader\"\n\
+         every = \"10s\"\n\
+         for = \"4s\"\n";
     let read = |set: &[&str]| {
         let set: Vec<String> = set.iter().map(|&text| text.to_owned()).collect();
-        let source = Source { path: "a.toml", name: "a".to_owned(), text: text.as_bytes() };
-        Reader::new(&PROTOCOLS).set(&set).read(source).map(|scenario| scenario.faults[0].action.kind())
+        let source = Source {
+            path: "a.toml",
+            name: "a".to_owned(),
+            text: text.as_bytes(),
+        };
+        Reader::new(&PROTOCOLS)
+            .set(&set)
+            .read(source)
+            .map(|scenario| scenario.faults[0].action.kind())
     };
     assert_eq!(read(&["faults.0.kind=heal"]).unwrap(), "heal");
-    assert_eq!(read(&["faults.0.kind=crash", "faults.0.target=1"]).unwrap(), "crash");
+    assert_eq!(
+        read(&["faults.0.kind=crash", "faults.0.target=1"]).unwrap(),
+        "crash"
+    );
     assert!(
         read(&["faults.0.target=1", "faults.0.kind=heal"]).is_err(),
         "keys from the command line are not removed"
@@ -290,15 +493,22 @@ fn override_can_change_the_kind_of_a_fault() {
 fn list_with_one_name_needs_no_brackets_in_an_override() {
     let files = [("a.toml", "protocol = \"raft\"\n")];
     assert_eq!(
-        read_files_with_overrides(&files, &["bugs=raft/vote-not-persisted"]).unwrap().bugs,
+        read_files_with_overrides(&files, &["bugs=raft/vote-not-persisted"])
+            .unwrap()
+            .bugs,
         ["raft/vote-not-persisted"]
     );
     assert!(
-        read_first_error(&files, &["bugs=raft/vote-not-persistet"]).0.contains("raft/vote-not-persistet")
+        read_first_error(&files, &["bugs=raft/vote-not-persistet"])
+            .0
+            .contains("raft/vote-not-persistet")
     );
     assert!(
         read_files_with_overrides(
-            &[("a.toml", "protocol = \"raft\"\nbugs = \"raft/vote-not-persisted\"\n")],
+            &[(
+                "a.toml",
+                "protocol = \"raft\"\nbugs = \"raft/vote-not-persisted\"\n"
+            )],
             &[]
         )
         .is_err()

@@ -9,13 +9,23 @@ mod valid;
 use super::*;
 use crate::base::Latency;
 use crate::base::keys::{
-    AdminArguments, AdminCommand, AdminRequest, BugSwitch, CheckSpec, Key, KeyKind, KeyProblem, Section,
+    AdminArguments, AdminCommand, AdminRequest, BugSwitch, CheckSpec, Key, KeyKind, KeyProblem,
+    Section,
 };
 
-const ELECTION: KeyKind = KeyKind::Duration { min: SimDuration::from_ms(1), max: SimDuration::from_secs(60) };
+const ELECTION: KeyKind = KeyKind::Duration {
+    min: SimDuration::from_ms(1),
+    max: SimDuration::from_secs(60),
+};
 
-const LINEARIZABILITY: CheckSpec = CheckSpec { name: "linearizability", doc: "" };
-const ELECTION_SAFETY: CheckSpec = CheckSpec { name: "election-safety", doc: "" };
+const LINEARIZABILITY: CheckSpec = CheckSpec {
+    name: "linearizability",
+    doc: "",
+};
+const ELECTION_SAFETY: CheckSpec = CheckSpec {
+    name: "election-safety",
+    doc: "",
+};
 
 const TRANSFER: AdminCommand = AdminCommand {
     name: "transfer",
@@ -24,10 +34,21 @@ const TRANSFER: AdminCommand = AdminCommand {
     changes_members: false,
     needs: "",
 };
-const ADD: AdminCommand = AdminCommand { name: "add", changes_members: true, ..TRANSFER };
-const STOP: AdminCommand = AdminCommand { name: "stop", nodes: AdminArguments::None, ..TRANSFER };
-const SWAP: AdminCommand =
-    AdminCommand { name: "swap", nodes: AdminArguments::UpTo(&["ONE", "OTHER"]), ..TRANSFER };
+const ADD: AdminCommand = AdminCommand {
+    name: "add",
+    changes_members: true,
+    ..TRANSFER
+};
+const STOP: AdminCommand = AdminCommand {
+    name: "stop",
+    nodes: AdminArguments::None,
+    ..TRANSFER
+};
+const SWAP: AdminCommand = AdminCommand {
+    name: "swap",
+    nodes: AdminArguments::UpTo(&["ONE", "OTHER"]),
+    ..TRANSFER
+};
 
 fn find_ineffective_admin_command(context: &AdminRequest<'_>) -> Option<KeyProblem> {
     let is_idle = match context.command {
@@ -61,11 +82,20 @@ const PROTOCOLS: [ProtocolSpec; 2] = [
                     doc: "",
                     since: "0.1",
                 },
-                Key { name: "pre_vote", kind: KeyKind::Bool, default: Some("false"), doc: "", since: "0.1" },
+                Key {
+                    name: "pre_vote",
+                    kind: KeyKind::Bool,
+                    default: Some("false"),
+                    doc: "",
+                    since: "0.1",
+                },
             ],
         },
         varies: &[],
-        bugs: &[BugSwitch { name: "raft/vote-not-persisted", doc: "Votes twice after a restart." }],
+        bugs: &[BugSwitch {
+            name: "raft/vote-not-persisted",
+            doc: "Votes twice after a restart.",
+        }],
         survives: &RAFT_SURVIVES,
         validate: validate_raft_settings,
         admin_commands: &[TRANSFER, ADD, STOP, SWAP],
@@ -83,7 +113,11 @@ const PROTOCOLS: [ProtocolSpec; 2] = [
             doc: "Another.",
             keys: &[Key {
                 name: "window",
-                kind: KeyKind::Count { min: 1, max: 9, unit: "" },
+                kind: KeyKind::Count {
+                    min: 1,
+                    max: 9,
+                    unit: "",
+                },
                 default: Some("3"),
                 doc: "",
                 since: "0.1",
@@ -102,22 +136,45 @@ const PROTOCOLS: [ProtocolSpec; 2] = [
     },
 ];
 
-const RAFT_SURVIVES: [&str; 10] =
-    ["crash", "restart", "pause", "partition", "heal", "drop", "delay", "duplicate", "admin", "loss"];
+const RAFT_SURVIVES: [&str; 10] = [
+    "crash",
+    "restart",
+    "pause",
+    "partition",
+    "heal",
+    "drop",
+    "delay",
+    "duplicate",
+    "admin",
+    "loss",
+];
 
-fn validate_raft_settings(raft: &Settings, surroundings: &ValidationContext<'_>) -> Vec<KeyProblem> {
+fn validate_raft_settings(
+    raft: &Settings,
+    surroundings: &ValidationContext<'_>,
+) -> Vec<KeyProblem> {
     if surroundings.nodes == Some(2) {
         return vec![KeyProblem::new("nodes", "two nodes survive no failure")];
     }
     if raft.duration("election_timeout_max") < raft.duration("election_timeout_min") {
-        let problem = KeyProblem::new("election_timeout_max", "this is below `election_timeout_min`");
+        let problem = KeyProblem::new(
+            "election_timeout_max",
+            "this is below `election_timeout_min`",
+        );
         return vec![problem.conflicting_with("election_timeout_min")];
     }
     Vec::new()
 }
 
 fn read_scenario_from_bytes(text: &[u8]) -> Result<Scenario, Diagnostics> {
-    read(Source { path: "test.toml", name: "test".to_owned(), text }, &PROTOCOLS)
+    read(
+        Source {
+            path: "test.toml",
+            name: "test".to_owned(),
+            text,
+        },
+        &PROTOCOLS,
+    )
 }
 
 fn read_scenario_from_text(text: &str) -> Result<Scenario, Diagnostics> {

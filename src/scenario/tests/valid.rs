@@ -102,32 +102,77 @@ fn time_from_secs(secs: u64) -> SimTime {
 fn all_sections_are_decoded() {
     let scenario = read_scenario_from_text(FULL).expect("valid");
     assert_eq!(scenario.name, "test");
-    assert_eq!(scenario.description.as_deref(), Some("The leader is cut off every ten seconds."));
-    assert_eq!((scenario.protocol.as_str(), scenario.nodes, scenario.seed), ("raft", 5, Seed(42)));
+    assert_eq!(
+        scenario.description.as_deref(),
+        Some("The leader is cut off every ten seconds.")
+    );
+    assert_eq!(
+        (scenario.protocol.as_str(), scenario.nodes, scenario.seed),
+        ("raft", 5, Seed(42))
+    );
     assert_eq!(scenario.duration, SimDuration::from_secs(60));
     assert_eq!(scenario.bugs, ["raft/vote-not-persisted"]);
     let network = &scenario.network;
     assert_eq!(
         network.links.latency,
-        Latency::Uniform { min: SimDuration::from_us(500), max: SimDuration::from_us(1_500) }
+        Latency::Uniform {
+            min: SimDuration::from_us(500),
+            max: SimDuration::from_us(1_500)
+        }
     );
-    assert_eq!(network.links.loss, Probability::new(0.01).expect("in range"));
-    assert_eq!((network.links.duplicate, network.fifo), (Probability::ALWAYS, true));
+    assert_eq!(
+        network.links.loss,
+        Probability::new(0.01).expect("in range")
+    );
+    assert_eq!(
+        (network.links.duplicate, network.fifo),
+        (Probability::ALWAYS, true)
+    );
     let link = LinkOverride {
         from: vec![NodeId(0)],
         to: vec![NodeId(1), NodeId(2)],
-        latency: Some(Latency::Exponential { min: duration_from_ms(1), mean: duration_from_ms(3) }),
+        latency: Some(Latency::Exponential {
+            min: duration_from_ms(1),
+            mean: duration_from_ms(3),
+        }),
         ..LinkOverride::default()
     };
     assert_eq!(network.overrides, [link]);
-    assert_eq!(scenario.disk.sync, Latency::Lognormal { median: SimDuration::from_us(200), sigma: 0.5 });
+    assert_eq!(
+        scenario.disk.sync,
+        Latency::Lognormal {
+            median: SimDuration::from_us(200),
+            sigma: 0.5
+        }
+    );
     assert_eq!(scenario.service_time, SimDuration::from_us(20));
     assert_eq!((scenario.clients.clients, scenario.clients.skew), (8, 1.0));
-    assert_eq!(scenario.clients.think, Latency::Pareto { min: duration_from_ms(1), alpha: 2.5 });
-    assert_eq!(scenario.protocol_settings.duration("election_timeout_min"), Some(duration_from_ms(200)));
-    assert_eq!(scenario.protocol_settings.duration("election_timeout_max"), Some(duration_from_ms(300)));
-    assert_eq!(scenario.limits, Limits { events: 5_000, ..LIMITS });
-    let expect = ExpectedVerdict { verdict: "invalid".to_owned(), check: Some("linearizability".to_owned()) };
+    assert_eq!(
+        scenario.clients.think,
+        Latency::Pareto {
+            min: duration_from_ms(1),
+            alpha: 2.5
+        }
+    );
+    assert_eq!(
+        scenario.protocol_settings.duration("election_timeout_min"),
+        Some(duration_from_ms(200))
+    );
+    assert_eq!(
+        scenario.protocol_settings.duration("election_timeout_max"),
+        Some(duration_from_ms(300))
+    );
+    assert_eq!(
+        scenario.limits,
+        Limits {
+            events: 5_000,
+            ..LIMITS
+        }
+    );
+    let expect = ExpectedVerdict {
+        verdict: "invalid".to_owned(),
+        check: Some("linearizability".to_owned()),
+    };
     assert_eq!(scenario.expect, Some(expect));
 }
 
@@ -152,7 +197,12 @@ fn fault_schedule_is_decoded_in_order() {
     let crash = Action::Crash(Target::Nodes(vec![NodeId(3), NodeId(1)]));
     assert_eq!(
         faults[1],
-        Fault { when: When::once(time_from_secs(5)), action: crash, lasts: None, max_down: None }
+        Fault {
+            when: When::once(time_from_secs(5)),
+            action: crash,
+            lasts: None,
+            max_down: None
+        }
     );
     let delay = Action::Messages(MessageFault {
         message: Some("RequestVote".to_owned()),
@@ -163,17 +213,29 @@ fn fault_schedule_is_decoded_in_order() {
         effect: MessageEffect::Delay(SimDuration::from_secs(2)),
     });
     assert_eq!(faults[2].action, delay);
-    assert_eq!((faults[2].when.first, faults[2].when.until), (Some(SimTime::ZERO), time_from_secs(30)));
+    assert_eq!(
+        (faults[2].when.first, faults[2].when.until),
+        (Some(SimTime::ZERO), time_from_secs(30))
+    );
     let groups = vec![vec![NodeId(0), NodeId(1)], vec![NodeId(2), NodeId(3)]];
-    assert_eq!(faults[3].action, Action::Partition(PartitionShape::Groups(groups)));
-    let admin = Action::Admin { command: "transfer 2".to_owned(), target: Target::Nodes(vec![NodeId(0)]) };
+    assert_eq!(
+        faults[3].action,
+        Action::Partition(PartitionShape::Groups(groups))
+    );
+    let admin = Action::Admin {
+        command: "transfer 2".to_owned(),
+        target: Target::Nodes(vec![NodeId(0)]),
+    };
     assert_eq!(faults[4].action, admin);
 }
 
 #[test]
 fn scenario_without_settings_has_all_defaults() {
     let scenario = read_scenario_from_text("protocol = \"raft\"").expect("valid");
-    assert_eq!((scenario.nodes, scenario.seed, scenario.duration.as_ns()), (5, Seed(0), 60_000_000_000));
+    assert_eq!(
+        (scenario.nodes, scenario.seed, scenario.duration.as_ns()),
+        (5, Seed(0), 60_000_000_000)
+    );
     assert_eq!(scenario.limits, LIMITS);
     assert_eq!((scenario.faults.len(), scenario.expect), (0, None));
     assert!(!scenario.network.links.latency.is_zero());
@@ -181,7 +243,10 @@ fn scenario_without_settings_has_all_defaults() {
 
 #[test]
 fn inline_and_dotted_tables_are_sections() {
-    let text = "protocol = \"raft\"\nfaults = [{ kind = \"heal\", at = \"1s\" }]\nnetwork.loss = 0.5\nclients = { count = 1 }";
+    let text = "protocol = \"raft\"\n\
+         faults = [{ kind = \"heal\", at = \"1s\" }]\n\
+         network.loss = 0.5\n\
+         clients = { count = 1 }";
     let scenario = read_scenario_from_text(text).expect("valid");
     assert_eq!((scenario.faults.len(), scenario.clients.clients), (1, 1));
     assert!(!scenario.network.links.loss.is_zero());
@@ -189,17 +254,30 @@ fn inline_and_dotted_tables_are_sections() {
 
 #[test]
 fn defaults_match_the_types_of_their_keys() {
-    let faults = list_schedulable_fault_kinds().flat_map(|kind| kind.keys).copied();
+    let faults = list_schedulable_fault_kinds()
+        .flat_map(|kind| kind.keys)
+        .copied();
     let sections = list_sections(&PROTOCOLS);
-    for key in sections.iter().flat_map(|entry| entry.section.keys).copied().chain(faults) {
-        assert_eq!(decode_default_value(&key).is_some(), key.default.is_some(), "{}", key.name);
+    for key in sections
+        .iter()
+        .flat_map(|entry| entry.section.keys)
+        .copied()
+        .chain(faults)
+    {
+        assert_eq!(
+            decode_default_value(&key).is_some(),
+            key.default.is_some(),
+            "{}",
+            key.name
+        );
     }
 }
 
 #[test]
 fn keys_of_a_section_are_unique() {
     for entry in list_sections(&PROTOCOLS) {
-        let names: std::collections::BTreeSet<_> = entry.section.keys.iter().map(|key| key.name).collect();
+        let names: std::collections::BTreeSet<_> =
+            entry.section.keys.iter().map(|key| key.name).collect();
         assert_eq!(names.len(), entry.section.keys.len(), "{}", entry.header());
     }
 }
@@ -211,8 +289,17 @@ fn buffer_needs_a_limited_bandwidth() {
     for bandwidth in [
         "bandwidth = 9000",
         "[[network.link]]\nfrom = [0]\nbandwidth = 9000",
-        "[[faults]]\nkind = \"degrade\"\nbandwidth = 9000\nat = \"1s\"\nfor = \"1s\"\n[expect]\nverdict = \"valid\"",
+        "[[faults]]\n\
+         kind = \"degrade\"\n\
+         bandwidth = 9000\n\
+         at = \"1s\"\n\
+         for = \"1s\"\n\
+         [expect]\n\
+         verdict = \"valid\"",
     ] {
-        assert!(read_scenario_from_text(&format!("{buffer}{bandwidth}\n")).is_ok(), "{bandwidth}");
+        assert!(
+            read_scenario_from_text(&format!("{buffer}{bandwidth}\n")).is_ok(),
+            "{bandwidth}"
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! Writes `timeline.html`, one file with the styles, the scripts and the data of a timeline.
 //!
-//! The page loads the positions of all events at once, and the texts only for the visible part. Texts of users
-//! appear only inside JSON, and the scripts never parse them as markup.
+//! The page loads the positions of all events at once, and the texts only for the visible part.
+//! Texts of users appear only inside JSON, and the scripts never parse them as markup.
 
 use std::collections::BTreeMap;
 
@@ -43,30 +43,51 @@ pub(super) fn render_page(
     notes: &PageNotes,
 ) -> String {
     let summary = create_summary(heading, recording, explanation, notes);
-    // In JSON, `<` occurs only inside strings. Without `<`, no text can end the element or begin a comment.
+    // In JSON, `<` occurs only inside strings. Without `<`, no text can end the element or begin a
+    // comment.
     let summary = summary.to_string().replace('<', "\\u003c");
     let mut data = format!("<script type=\"application/json\" id=\"summary\">{summary}</script>\n");
     let mut add_block = |id: &str, json: &str| {
-        let packed =
-            encode_base64(&miniz_oxide::deflate::compress_to_vec_zlib(json.as_bytes(), COMPRESSION_LEVEL));
+        let packed = encode_base64(&miniz_oxide::deflate::compress_to_vec_zlib(
+            json.as_bytes(),
+            COMPRESSION_LEVEL,
+        ));
         data += &format!("<script type=\"text/plain\" id=\"{id}\">{packed}</script>\n");
     };
     add_block("columns", &format_columns(recording, operations));
     let mut add_texts = |name: &str, count: usize, text: &dyn Fn(usize) -> String| {
         for (block, start) in (0..count).step_by(TEXTS_PER_BLOCK).enumerate() {
-            let texts: Value = (start..count.min(start + TEXTS_PER_BLOCK)).map(text).collect();
+            let texts: Value = (start..count.min(start + TEXTS_PER_BLOCK))
+                .map(text)
+                .collect();
             add_block(&format!("{name}-{block}"), &texts.to_string());
         }
     };
-    add_texts("message", recording.messages.len(), &|index| recording.messages[index].text.clone());
-    add_texts("step", recording.steps.len(), &|index| {
-        let observed = recording.list_observations(index).iter().map(|observation| &*observation.text);
-        [&*recording.steps[index].text].into_iter().chain(observed).collect::<Vec<_>>().join("\n")
+    add_texts("message", recording.messages.len(), &|index| {
+        recording.messages[index].text.clone()
     });
-    add_texts("operation", operations.list.len(), &|index| operations.list[index].origin.clone());
+    add_texts("step", recording.steps.len(), &|index| {
+        let observed = recording
+            .list_observations(index)
+            .iter()
+            .map(|observation| &*observation.text);
+        [&*recording.steps[index].text]
+            .into_iter()
+            .chain(observed)
+            .collect::<Vec<_>>()
+            .join("\n")
+    });
+    add_texts("operation", operations.list.len(), &|index| {
+        operations.list[index].origin.clone()
+    });
     let page = include_str!("page.html").replace("/* styles */", include_str!("page.css"));
-    let (start, end) = page.split_once("<!-- data and scripts -->").expect("page.html has the placeholder");
-    format!("{start}{data}<script>\n\"use strict\";\n{}</script>{end}", SCRIPTS.join("\n"))
+    let (start, end) = page
+        .split_once("<!-- data and scripts -->")
+        .expect("page.html has the placeholder");
+    format!(
+        "{start}{data}<script>\n\"use strict\";\n{}</script>{end}",
+        SCRIPTS.join("\n")
+    )
 }
 
 fn create_summary(
@@ -75,7 +96,12 @@ fn create_summary(
     explanation: &Explanation,
     notes: &PageNotes,
 ) -> Value {
-    let sentence = |Sentence { depth, number, text, subject }: &Sentence| {
+    let sentence = |Sentence {
+                        depth,
+                        number,
+                        text,
+                        subject,
+                    }: &Sentence| {
         let subject = subject.map(|subject| match subject {
             Subject::Operation(index) => json!({"type": "operation", "index": index}),
             Subject::Message(index) => json!({"type": "message", "index": index}),
@@ -84,7 +110,10 @@ fn create_summary(
         });
         json!({"depth": depth, "number": number, "text": text, "subject": subject})
     };
-    let shares = notes.failure_share.iter().filter(|(_, share)| share.is_finite());
+    let shares = notes
+        .failure_share
+        .iter()
+        .filter(|(_, share)| share.is_finite());
     json!({
         "title": heading.title,
         "verdict": heading.verdict.name(),
@@ -115,10 +144,21 @@ struct ColumnWriter<'a> {
 
 impl<'a> ColumnWriter<'a> {
     /// -1 stands for `None`.
-    fn add<T>(&mut self, name: &str, rows: &'a [T], mut cell: impl FnMut(usize, &'a T) -> Option<u64>) {
-        let cells: Vec<i64> =
-            rows.iter().enumerate().map(|(index, row)| cell(index, row).map_or(-1, |n| n as i64)).collect();
-        self.json += &format!("\"{name}\":{},", serde_json::to_string(&cells).expect("integers are JSON"));
+    fn add<T>(
+        &mut self,
+        name: &str,
+        rows: &'a [T],
+        mut cell: impl FnMut(usize, &'a T) -> Option<u64>,
+    ) {
+        let cells: Vec<i64> = rows
+            .iter()
+            .enumerate()
+            .map(|(index, row)| cell(index, row).map_or(-1, |n| n as i64))
+            .collect();
+        self.json += &format!(
+            "\"{name}\":{},",
+            serde_json::to_string(&cells).expect("integers are JSON")
+        );
     }
 
     /// Differences are shorter than times.
@@ -142,14 +182,23 @@ impl<'a> ColumnWriter<'a> {
 
 /// `data.js` describes the columns.
 fn format_columns(recording: &Recording, operations: &Operations) -> String {
-    let Recording { steps, messages, roles, faults, period, .. } = recording;
+    let Recording {
+        steps,
+        messages,
+        roles,
+        faults,
+        period,
+        ..
+    } = recording;
     let (mut columns, list) = (ColumnWriter::default(), &operations.list[..]);
     let number = |index: usize| Some(index as u64);
     columns.add_sorted("stepTime", steps, |step| step.time.as_ns());
     columns.add_sorted("stepEvent", steps, |step| step.event);
     columns.add("stepLane", steps, |_, step| number(step.lane));
     columns.add_names("stepKind", steps, |step| Some(step.kind));
-    columns.add("stepObservations", steps, |index, _| number(recording.list_observations(index).len()));
+    columns.add("stepObservations", steps, |index, _| {
+        number(recording.list_observations(index).len())
+    });
     columns.add("stepsSinceWrite", steps, |index, step| match step.cause {
         Cause::Write(write) => number(index - write),
         _ => None,
@@ -158,35 +207,55 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
     columns.add("messageFrom", messages, |_, message| number(message.from));
     columns.add("messageTo", messages, |_, message| number(message.to));
     columns.add_names("messageKind", messages, |message| Some(&message.kind));
-    columns
-        .add_sorted("messageRelease", messages, |message| message.origin.map_or(0, |o| o.released_in as u64));
+    columns.add_sorted("messageRelease", messages, |message| {
+        message.origin.map_or(0, |o| o.released_in as u64)
+    });
     columns.add("messageHeldSteps", messages, |_, message| {
-        message.origin.map(|o| (o.released_in - o.created_in) as u64)
+        message
+            .origin
+            .map(|o| (o.released_in - o.created_in) as u64)
     });
     let mut release = 0;
     columns.add("messageSteps", messages, |_, message| {
         release = message.origin.map_or(release, |origin| origin.released_in);
-        if let Delivery::Handled { step } = message.delivery { number(step - release) } else { None }
+        if let Delivery::Handled { step } = message.delivery {
+            number(step - release)
+        } else {
+            None
+        }
     });
     columns.add("messageUnhandledFor", messages, |_, message| {
         let is_handled = matches!(message.delivery, Delivery::Handled { .. });
         (!is_handled).then(|| message.ended.since(message.sent).as_ns())
     });
     columns.add_names("messageLoss", messages, |message| {
-        if let Delivery::Lost { why } = message.delivery { Some(why) } else { None }
+        if let Delivery::Lost { why } = message.delivery {
+            Some(why)
+        } else {
+            None
+        }
     });
     columns.add_sorted("operationStart", list, |operation| operation.start.as_ns());
-    columns.add("operationLasts", list, |_, operation| Some(operation.end?.since(operation.start).as_ns()));
+    columns.add("operationLasts", list, |_, operation| {
+        Some(operation.end?.since(operation.start).as_ns())
+    });
     columns.add("operationPointAfter", list, |_, operation| {
         Some(operation.point?.since(operation.start).as_ns())
     });
     columns.add("operationLane", list, |_, operation| number(operation.lane));
-    columns.add("operationReturn", list, |_, operation| number(operation.return_step?));
-    columns.add_names("operationOutcome", list, |operation| Some(operation.describe_outcome()));
+    columns.add("operationReturn", list, |_, operation| {
+        number(operation.return_step?)
+    });
+    columns.add_names("operationOutcome", list, |operation| {
+        Some(operation.describe_outcome())
+    });
     columns.add_names("operationLabel", list, |operation| Some(&operation.label));
     columns.add_names("operationKey", list, |operation| operation.key.as_deref());
     let mut names = vec![""; columns.names.len()];
-    columns.names.iter().for_each(|(name, &index)| names[index] = name);
+    columns
+        .names
+        .iter()
+        .for_each(|(name, &index)| names[index] = name);
     let end = |time: SimTime| (time <= period.end).then_some(time.as_ns());
     let roles = roles.iter().filter(|role| role.period.end >= period.start).map(|role| {
         let (start, end) = (role.period.start.as_ns(), end(role.period.end));
@@ -196,8 +265,15 @@ fn format_columns(recording: &Recording, operations: &Operations) -> String {
         let (start, end) = (fault.period.start.as_ns(), end(fault.period.end));
         json!({"kind": fault.kind, "lanes": fault.lanes, "start": start, "end": end, "text": fault.text})
     });
-    let (names, roles, faults) = (Value::from(names), roles.collect::<Value>(), faults.collect::<Value>());
-    format!(r#"{{{}"names":{names},"roles":{roles},"faults":{faults}}}"#, columns.json)
+    let (names, roles, faults) = (
+        Value::from(names),
+        roles.collect::<Value>(),
+        faults.collect::<Value>(),
+    );
+    format!(
+        r#"{{{}"names":{names},"roles":{roles},"faults":{faults}}}"#,
+        columns.json
+    )
 }
 
 /// RFC 4648, section 4.
@@ -205,10 +281,17 @@ fn encode_base64(bytes: &[u8]) -> String {
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
     for group in bytes.chunks(3) {
-        let bits =
-            group.iter().zip([16, 8, 0]).fold(0, |bits, (&byte, shift)| bits | usize::from(byte) << shift);
-        let letter =
-            |place: usize| if place > group.len() { b'=' } else { ALPHABET[bits >> (18 - 6 * place) & 63] };
+        let bits = group
+            .iter()
+            .zip([16, 8, 0])
+            .fold(0, |bits, (&byte, shift)| bits | usize::from(byte) << shift);
+        let letter = |place: usize| {
+            if place > group.len() {
+                b'='
+            } else {
+                ALPHABET[bits >> (18 - 6 * place) & 63]
+            }
+        };
         text.extend((0..4).map(letter).map(char::from));
     }
     text

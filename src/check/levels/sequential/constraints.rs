@@ -2,14 +2,17 @@
 //!
 //! An operation without a response ends its session, but may still take effect later.
 //!
-//! Each operation has a vector clock, which counts the preceding operations of each session. The check
-//! applies four rules until no vector clock changes:
+//! Each operation has a vector clock, which counts the preceding operations of each session. The
+//! check applies four rules until no vector clock changes:
 //! 1. The operations of a session keep their order.
 //! 2. A read follows the write of the returned value, if only one operation wrote this value.
-//! 3. If write `a` precedes a read that returns the value of write `b` to the same object, `a` precedes `b`.
-//! 4. If write `a` follows write `b` to the same object, `a` follows all reads that return the value of `b`.
+//! 3. If write `a` precedes a read that returns the value of write `b` to the same object, `a`
+//!    precedes `b`.
+//! 4. If write `a` follows write `b` to the same object, `a` follows all reads that return the
+//!    value of `b`.
 //!
-//! Source: Gibbons & Korach, *Testing Shared Memories* (1997), §4. A cycle of constraints proves a violation.
+//! Source: Gibbons & Korach, *Testing Shared Memories* (1997), §4. A cycle of constraints proves a
+//! violation.
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -30,16 +33,17 @@ pub(super) struct SessionOp {
     pub(super) session: u32,
     pub(super) place: u32,
     pub(super) object: u32,
-    /// `class` identifies the effect of the operation, or is [`NONE`] if the object has no [`Automaton`].
+    /// `class` identifies the effect of the operation, or is [`NONE`] if the object has no
+    /// [`Automaton`].
     pub(super) class: EffectId,
-    /// The state in which the operation is legal, or [`NONE`] if the operation is legal in any state.
+    /// The state in which the operation is legal, or [`NONE`] if the operation is legal in any
+    /// state.
     pub(super) guard: StateId,
     /// The state after the operation, or [`NONE`] if the state does not change.
     pub(super) leaves: StateId,
     pub(super) is_read_only: bool,
-    /// `writer` is the only operation that puts the object into the required state (`guard`). With `n` operations,
-    /// the initial state
-    /// of object `i` counts as write number `n + i`.
+    /// `writer` is the only operation that puts the object into the required state (`guard`). With
+    /// `n` operations, the initial state of object `i` counts as write number `n + i`.
     pub(super) writer: u32,
     /// `event` is the index of the response. Without a response, `event` is the index of the call.
     pub(super) event: u32,
@@ -53,7 +57,8 @@ pub(super) struct OpsBySession {
     /// A register needs no automaton, because its operations only compare and set a value.
     pub(super) automata: Vec<Option<Automaton>>,
     pub(super) initial_states: Vec<StateId>,
-    /// Counts the states of all objects without an automaton. Different objects have different state numbers.
+    /// Counts the states of all objects without an automaton. Different objects have different
+    /// state numbers.
     pub(super) states: usize,
     /// The completed operations are in the order of their responses.
     pub(super) completed: Vec<u32>,
@@ -64,12 +69,28 @@ impl OpsBySession {
         let mut entries: Vec<Option<(u32, &OperationEntry)>> = vec![None; case.operations.len()];
         let mut operations = OpsBySession::default();
         for (object, partition) in (0..).zip(&case.partitions) {
-            partition.entries.iter().for_each(|entry| entries[entry.source as usize] = Some((object, entry)));
-            let mut known = partition.entries.iter().map(|entry| &case.operations[entry.source as usize]);
-            let automaton = partition.computes.then(|| Automaton::new(&*case.model, Some(&mut known)));
+            partition
+                .entries
+                .iter()
+                .for_each(|entry| entries[entry.source as usize] = Some((object, entry)));
+            let mut known = partition
+                .entries
+                .iter()
+                .map(|entry| &case.operations[entry.source as usize]);
+            let automaton = partition
+                .computes
+                .then(|| Automaton::new(&*case.model, Some(&mut known)));
             operations.automata.push(automaton);
-            operations.initial_states.push(if partition.computes { 0 } else { operations.states as StateId });
-            operations.states += if partition.computes { 0 } else { partition.states.len() };
+            operations.initial_states.push(if partition.computes {
+                0
+            } else {
+                operations.states as StateId
+            });
+            operations.states += if partition.computes {
+                0
+            } else {
+                partition.states.len()
+            };
         }
         let mut current_sessions = HashTable::new();
         for ((index, operation), entry) in (0..).zip(&case.operations).zip(entries) {
@@ -83,12 +104,21 @@ impl OpsBySession {
                 current_sessions.remove(&operation.process);
             }
         }
-        operations.completed.sort_unstable_by_key(|&op| operations.all[op as usize].event);
+        operations
+            .completed
+            .sort_unstable_by_key(|&op| operations.all[op as usize].event);
         operations.find_only_writer_of_each_state();
         operations
     }
 
-    fn add_op(&mut self, case: &CheckInput, index: u32, session: u32, object: u32, entry: &OperationEntry) {
+    fn add_op(
+        &mut self,
+        case: &CheckInput,
+        index: u32,
+        session: u32,
+        object: u32,
+        entry: &OperationEntry,
+    ) {
         let operation = &case.operations[index as usize];
         let is_completed = entry.ret != NEVER;
         let initial = self.initial_states[object as usize];
@@ -98,15 +128,36 @@ impl OpsBySession {
                 let class = automaton.effect_of_operation(operation, is_completed);
                 (class, NONE, NONE, automaton.is_read_only_operation(class))
             }
-            None => (NONE, number_state(entry.guard), number_state(entry.leaves), entry.leaves == NONE),
+            None => (
+                NONE,
+                number_state(entry.guard),
+                number_state(entry.leaves),
+                entry.leaves == NONE,
+            ),
         };
-        let (number, place) = (self.all.len() as u32, self.sessions[session as usize].len() as u32);
+        let (number, place) = (
+            self.all.len() as u32,
+            self.sessions[session as usize].len() as u32,
+        );
         self.sessions[session as usize].push(number);
         self.completed.extend(is_completed.then_some(number));
-        let event = operation.returned.filter(|_| is_completed).unwrap_or(operation.invoked) as u32;
+        let event = operation
+            .returned
+            .filter(|_| is_completed)
+            .unwrap_or(operation.invoked) as u32;
         let writer = NONE;
-        let op =
-            SessionOp { index, session, place, object, class, guard, leaves, is_read_only, writer, event };
+        let op = SessionOp {
+            index,
+            session,
+            place,
+            object,
+            class,
+            guard,
+            leaves,
+            is_read_only,
+            writer,
+            event,
+        };
         self.all.push(op);
     }
 
@@ -117,7 +168,11 @@ impl OpsBySession {
         }
         for (number, op) in (0..).zip(&self.all).filter(|(_, op)| op.leaves != NONE) {
             let writer = &mut writers[op.leaves as usize];
-            *writer = if *writer == MISSING_WRITER { number } else { NONE };
+            *writer = if *writer == MISSING_WRITER {
+                number
+            } else {
+                NONE
+            };
         }
         for op in self.all.iter_mut().filter(|op| op.guard != NONE) {
             op.writer = writers[op.guard as usize];
@@ -139,10 +194,12 @@ impl OpsBySession {
     }
 }
 
-/// An order must explain the first `n` responses. The `n` completed operations and all earlier operations of
-/// their sessions are *required*. A write is also required if only this write explains a required read.
+/// An order must explain the first `n` responses. The `n` completed operations and all earlier
+/// operations of their sessions are *required*. A write is also required if only this write
+/// explains a required read.
 ///
-/// The order may also contain *optional* operations, because a write may take effect before its response.
+/// The order may also contain *optional* operations, because a write may take effect before its
+/// response.
 #[derive(Clone, Debug)]
 pub(super) struct OperationsToOrder {
     pub(super) required: Vec<u32>,
@@ -153,15 +210,25 @@ pub(super) struct OperationsToOrder {
 
 impl OperationsToOrder {
     pub(super) fn new(operations: &OpsBySession, responses: usize) -> Self {
-        let included = operations.sessions.iter().map(|session| session.len() as u32).collect();
+        let included = operations
+            .sessions
+            .iter()
+            .map(|session| session.len() as u32)
+            .collect();
         let required = vec![0; operations.sessions.len()];
-        let mut selection = OperationsToOrder { required, included, without_writer: None };
+        let mut selection = OperationsToOrder {
+            required,
+            included,
+            without_writer: None,
+        };
         if selection.mark_required_operations(operations, &operations.completed[..responses]) {
             selection.included.clone_from(&selection.required);
         } else {
             selection.exclude_ops_without_effect(operations);
         }
-        let without_writer = (0..).zip(&operations.all).filter(|(_, op)| op.writer == MISSING_WRITER);
+        let without_writer = (0..)
+            .zip(&operations.all)
+            .filter(|(_, op)| op.writer == MISSING_WRITER);
         let mut required = without_writer.filter(|(_, op)| selection.is_required_operation(op));
         selection.without_writer = required.next().map(|(number, _)| number);
         selection
@@ -178,9 +245,16 @@ impl OperationsToOrder {
             let SessionOp { session, place, .. } = operations.all[op as usize];
             let required = &mut self.required[session as usize];
             let before = mem::replace(required, (*required).max(place + 1));
-            for &new in &operations.sessions[session as usize][before as usize..*required as usize] {
-                let SessionOp { object, guard, writer, .. } = operations.all[new as usize];
-                is_enough &= operations.is_plain_register(object) && (guard == NONE || writer != NONE);
+            for &new in &operations.sessions[session as usize][before as usize..*required as usize]
+            {
+                let SessionOp {
+                    object,
+                    guard,
+                    writer,
+                    ..
+                } = operations.all[new as usize];
+                is_enough &=
+                    operations.is_plain_register(object) && (guard == NONE || writer != NONE);
                 if (writer as usize) < operations.all.len() {
                     waiting.push(writer);
                 }
@@ -189,17 +263,23 @@ impl OperationsToOrder {
         is_enough
     }
 
-    /// The search can ignore an operation that keeps the state, or that creates a state that no operation needs.
+    /// The search can ignore an operation that keeps the state, or that creates a state that no
+    /// operation needs.
     fn exclude_ops_without_effect(&mut self, operations: &OpsBySession) {
         let mut demands = vec![0_u32; operations.states];
-        operations.all.iter().filter(|op| op.guard != NONE).for_each(|op| demands[op.guard as usize] += 1);
+        operations
+            .all
+            .iter()
+            .filter(|op| op.guard != NONE)
+            .for_each(|op| demands[op.guard as usize] += 1);
         let mut has_changed = true;
         while mem::take(&mut has_changed) {
             for (session, all) in operations.sessions.iter().enumerate() {
                 let included = &mut self.included[session];
                 while *included > self.required[session] {
                     let op = &operations.all[all[*included as usize - 1] as usize];
-                    let produces_unread_state = op.leaves != NONE && demands[op.leaves as usize] == 0;
+                    let produces_unread_state =
+                        op.leaves != NONE && demands[op.leaves as usize] == 0;
                     if !op.is_read_only && !produces_unread_state {
                         break;
                     }
@@ -231,28 +311,42 @@ pub(super) struct OrderEdge {
 pub(super) struct PrecedenceConstraints {
     /// `width` is the number of sessions.
     width: usize,
-    /// Each vector clock has `width` entries. `clocks` is empty if the budget has too little memory.
+    /// Each vector clock has `width` entries. `clocks` is empty if the budget has too little
+    /// memory.
     pub(super) clocks: Vec<u32>,
     /// For each object, `writes` lists the writes of each session.
     pub(super) writes: Vec<Vec<(u32, Vec<u32>)>>,
     /// For each write, `readers` lists the last read of the written value in each session.
     readers: Vec<Vec<u32>>,
     changed_operations: BTreeSet<u32>,
-    /// The check has already derived constraints for the first `visited[s]` operations of session `s`.
+    /// The check has already derived constraints for the first `visited[s]` operations of session
+    /// `s`.
     visited: Vec<u32>,
     /// The check records edges only to explain a violation.
     pub(super) edges: Option<Vec<OrderEdge>>,
 }
 
 impl PrecedenceConstraints {
-    pub(super) fn new(ops: &OpsBySession, selection: &OperationsToOrder, budget: &mut Budget) -> Self {
+    pub(super) fn new(
+        ops: &OpsBySession,
+        selection: &OperationsToOrder,
+        budget: &mut Budget,
+    ) -> Self {
         let (width, count) = (ops.sessions.len(), ops.all.len());
         let has_room = budget.reserve_memory(4 * (count * width) as u64);
         let clocks = vec![0; if has_room { count * width } else { 0 }];
         let writes = vec![Vec::new(); ops.automata.len()];
         let readers = vec![Vec::new(); count + ops.automata.len()];
         let (changed_operations, visited, edges) = (BTreeSet::new(), vec![0; width], None);
-        let mut precedence = Self { width, clocks, writes, readers, changed_operations, visited, edges };
+        let mut precedence = Self {
+            width,
+            clocks,
+            writes,
+            readers,
+            changed_operations,
+            visited,
+            edges,
+        };
         let sessions = ops.sessions.iter().zip(&selection.required);
         for &number in sessions.flat_map(|(session, &required)| &session[..required as usize]) {
             precedence.record_reads_and_writes(ops, number);
@@ -282,16 +376,23 @@ impl PrecedenceConstraints {
                 _ => writes.push((op.session, vec![number])),
             }
         }
-        let Some(readers) = self.readers.get_mut(op.writer as usize) else { return };
+        let Some(readers) = self.readers.get_mut(op.writer as usize) else {
+            return;
+        };
         match readers.last_mut() {
-            // A write that follows the last read of a session also follows all earlier reads of this session.
+            // A write that follows the last read of a session also follows all earlier reads of
+            // this session.
             Some(last) if ops.all[*last as usize].session == op.session => *last = number,
             _ => readers.push(number),
         }
     }
 
     /// Returns false if the budget has no steps left.
-    pub(super) fn add_constraints(&mut self, ops: &OpsBySession, budget: &mut Budget) -> Result<bool, Cycle> {
+    pub(super) fn add_constraints(
+        &mut self,
+        ops: &OpsBySession,
+        budget: &mut Budget,
+    ) -> Result<bool, Cycle> {
         while let Some(&next) = self.changed_operations.first() {
             if !(0..=self.width * self.width / PAIRS_PER_STEP).all(|_| budget.consume_step()) {
                 return Ok(false);
@@ -302,26 +403,41 @@ impl PrecedenceConstraints {
         Ok(true)
     }
 
-    fn derive_ordering_constraints(&mut self, ops: &OpsBySession, number: u32) -> Result<(), Cycle> {
+    fn derive_ordering_constraints(
+        &mut self,
+        ops: &OpsBySession,
+        number: u32,
+    ) -> Result<(), Cycle> {
         let op = &ops.all[number as usize];
         let visited = &mut self.visited[op.session as usize];
         *visited = (*visited).max(op.place + 1);
         let mut has_changed = false;
-        while self.merge_earlier_clocks(ops, number) | self.add_edges_from_writer_and_readers(ops, number) {
+        while self.merge_earlier_clocks(ops, number)
+            | self.add_edges_from_writer_and_readers(ops, number)
+        {
             has_changed = true;
             self.reject_precedence_cycle(ops, number)?;
         }
         self.add_edges_between_writes(ops, number)?;
-        if has_changed { self.propagate_vector_clock(ops, number) } else { Ok(()) }
+        if has_changed {
+            self.propagate_vector_clock(ops, number)
+        } else {
+            Ok(())
+        }
     }
 
     fn reject_precedence_cycle(&self, ops: &OpsBySession, number: u32) -> Result<(), Cycle> {
         let SessionOp { session, place, .. } = ops.all[number as usize];
         let follows_itself = self.get_vector_clock(number)[session as usize] > place;
-        if follows_itself { Err(Cycle(number)) } else { Ok(()) }
+        if follows_itself {
+            Err(Cycle(number))
+        } else {
+            Ok(())
+        }
     }
 
-    /// PrecedenceConstraints is transitive, so the clock of an operation includes the clocks of all predecessors.
+    /// PrecedenceConstraints is transitive, so the clock of an operation includes the clocks of all
+    /// predecessors.
     fn merge_earlier_clocks(&mut self, ops: &OpsBySession, number: u32) -> bool {
         (0..self.width).fold(false, |has_changed, session| {
             let last = self.get_vector_clock(number)[session].checked_sub(1);
@@ -330,18 +446,20 @@ impl PrecedenceConstraints {
         })
     }
 
-    /// A read follows the write of its value, and precedes all newer writes. Returns true if a clock changes.
+    /// A read follows the write of its value, and precedes all newer writes. Returns true if a
+    /// clock changes.
     fn add_edges_from_writer_and_readers(&mut self, ops: &OpsBySession, number: u32) -> bool {
         let op = &ops.all[number as usize];
         let count = ops.all.len() as u32;
-        let mut has_changed =
-            op.writer < count && self.add_precedence_edge(ops, op.writer, number, "which reads its value");
+        let mut has_changed = op.writer < count
+            && self.add_precedence_edge(ops, op.writer, number, "which reads its value");
         if op.leaves == NONE {
             return has_changed;
         }
         has_changed |= self.add_edges_from_readers(ops, count + op.object, number);
         for index in 0..self.writes[op.object as usize].len() {
-            // Reads of older values already precede the new write. Only reads of the last value need an edge.
+            // Reads of older values already precede the new write. Only reads of the last value
+            // need an edge.
             if let Some(write) = self.find_last_write_before(ops, number, index)
                 && write != number
             {
@@ -356,7 +474,8 @@ impl PrecedenceConstraints {
         let reason = "which overwrites the value that it reads";
         (0..self.readers[writer as usize].len()).fold(false, |has_changed, index| {
             let reader = self.readers[writer as usize][index];
-            has_changed | (reader != number && self.add_precedence_edge(ops, reader, number, reason))
+            has_changed
+                | (reader != number && self.add_precedence_edge(ops, reader, number, reason))
         })
     }
 
@@ -388,7 +507,13 @@ impl PrecedenceConstraints {
         count.checked_sub(1).map(|last| writes[last])
     }
 
-    fn add_precedence_edge(&mut self, all: &OpsBySession, from: u32, to: u32, reason: &'static str) -> bool {
+    fn add_precedence_edge(
+        &mut self,
+        all: &OpsBySession,
+        from: u32,
+        to: u32,
+        reason: &'static str,
+    ) -> bool {
         let has_changed = self.merge_vector_clock(all, from, to);
         if has_changed && let Some(edges) = &mut self.edges {
             edges.push(OrderEdge { from, to, reason });
@@ -411,19 +536,24 @@ impl PrecedenceConstraints {
         has_changed
     }
 
-    /// If the vector clock of an operation changes, the next operation of each session may need an update.
+    /// If the vector clock of an operation changes, the next operation of each session may need an
+    /// update.
     fn propagate_vector_clock(&mut self, ops: &OpsBySession, mut number: u32) -> Result<(), Cycle> {
         loop {
             let SessionOp { session, place, .. } = ops.all[number as usize];
             for other in (0..self.width).filter(|&other| other != session as usize) {
                 let visited = &ops.sessions[other][..self.visited[other] as usize];
-                let first = visited.partition_point(|&o| self.get_vector_clock(o)[session as usize] <= place);
+                let first = visited
+                    .partition_point(|&o| self.get_vector_clock(o)[session as usize] <= place);
                 if let Some(&first) = visited.get(first) {
                     self.changed_operations.insert(first);
                 }
             }
-            let visited = &ops.sessions[session as usize][..self.visited[session as usize] as usize];
-            let Some(&next) = visited.get(place as usize + 1) else { return Ok(()) };
+            let visited =
+                &ops.sessions[session as usize][..self.visited[session as usize] as usize];
+            let Some(&next) = visited.get(place as usize + 1) else {
+                return Ok(());
+            };
             if !self.merge_vector_clock(ops, number, next) {
                 return Ok(());
             }

@@ -1,18 +1,22 @@
 //! Checks sequential consistency (Lamport 1979).
 //!
-//! The operations on all objects must have one legal order that keeps the order of each session. The problem
-//! is NP-complete even for one register (Gibbons & Korach, *Testing Shared Memories*, 1997).
+//! The operations on all objects must have one legal order that keeps the order of each session.
+//! The problem is NP-complete even for one register (Gibbons & Korach, *Testing Shared Memories*,
+//! 1997).
 //!
 //! 1. The module `constraints` derives constraints that every legal order satisfies.
 //! 2. The module `search` looks for a legal order.
-//! 3. If no legal order exists, the check finds the shortest prefix of the history without a legal order.
+//! 3. If no legal order exists, the check finds the shortest prefix of the history without a legal
+//!    order.
 
 mod constraints;
 mod search;
 #[cfg(test)]
 mod tests;
 
-use constraints::{Cycle, OperationsToOrder, OpsBySession, OrderEdge, PrecedenceConstraints, SessionOp};
+use constraints::{
+    Cycle, OperationsToOrder, OpsBySession, OrderEdge, PrecedenceConstraints, SessionOp,
+};
 use search::{OrderSearch, SearchInput};
 
 use super::graph::find_shortest_path;
@@ -64,11 +68,19 @@ impl OrderSearchAttempt {
     fn new(operations: &OpsBySession, responses: usize, budget: &mut Budget) -> Self {
         let selection = OperationsToOrder::new(operations, responses);
         let precedence = PrecedenceConstraints::new(operations, &selection, budget);
-        OrderSearchAttempt { selection, precedence, search: None }
+        OrderSearchAttempt {
+            selection,
+            precedence,
+            search: None,
+        }
     }
 
     /// The [`ViolationCause`] has a meaning only if the search proves that no legal order exists.
-    fn run(&mut self, operations: &mut OpsBySession, budget: &mut Budget) -> (SearchResult, ViolationCause) {
+    fn run(
+        &mut self,
+        operations: &mut OpsBySession,
+        budget: &mut Budget,
+    ) -> (SearchResult, ViolationCause) {
         if let Some(op) = self.selection.without_writer {
             return (SearchResult::NotFound, ViolationCause::NoWriter(op));
         }
@@ -76,10 +88,16 @@ impl OrderSearchAttempt {
             match self.precedence.add_constraints(operations, budget) {
                 Ok(true) => {}
                 Ok(false) => return (SearchResult::OutOfSteps, ViolationCause::Search),
-                Err(Cycle(op)) => return (SearchResult::NotFound, ViolationCause::PrecedenceCycle(op)),
+                Err(Cycle(op)) => {
+                    return (SearchResult::NotFound, ViolationCause::PrecedenceCycle(op));
+                }
             }
         }
-        let mut input = SearchInput { operations, selection: &self.selection, precedence: &self.precedence };
+        let mut input = SearchInput {
+            operations,
+            selection: &self.selection,
+            precedence: &self.precedence,
+        };
         let search = self.search.get_or_insert_with(|| OrderSearch::new(&input));
         (search.run(&mut input, budget), ViolationCause::Search)
     }
@@ -91,10 +109,21 @@ impl<'c> SequentialConsistencyCheck<'c> {
         let locating_steps = 2 * operations.all.len() as u64 + (1 << 16);
         let (attempt, impossible) = (None, None);
         let (possible, longest_order, guess, stride) = (0, 0, 0, 1);
-        Self { case, operations, attempt, possible, impossible, longest_order, guess, stride, locating_steps }
+        Self {
+            case,
+            operations,
+            attempt,
+            possible,
+            impossible,
+            longest_order,
+            guess,
+            stride,
+            locating_steps,
+        }
     }
 
-    /// Returns `None` if `budget` has no steps left. The caller can refill the budget and call `run` again.
+    /// Returns `None` if `budget` has no steps left. The caller can refill the budget and call
+    /// `run` again.
     pub fn run(&mut self, budget: &mut Budget) -> Option<LevelResult> {
         if self.case.partitions.is_empty() && !self.case.operations.is_empty() {
             let why = "the time limit expired before the operations were sorted by key";
@@ -103,15 +132,24 @@ impl<'c> SequentialConsistencyCheck<'c> {
         while let Some(responses) = self.choose_history_prefix_to_check() {
             let is_locating = self.impossible.is_some();
             if is_locating && self.attempt.is_none() {
-                self.locating_steps = self.locating_steps.saturating_sub(self.operations.all.len() as u64);
+                self.locating_steps = self
+                    .locating_steps
+                    .saturating_sub(self.operations.all.len() as u64);
             }
             let new_attempt = || OrderSearchAttempt::new(&self.operations, responses, budget);
             let attempt = self.attempt.get_or_insert_with(new_attempt);
             let mut unlimited = u64::MAX;
-            let steps = if is_locating { &mut self.locating_steps } else { &mut unlimited };
-            let (result, cause) =
-                budget.run_with_step_limit(steps, |budget| attempt.run(&mut self.operations, budget));
-            self.longest_order = attempt.search.as_ref().map_or(0, |search| search.longest_order);
+            let steps = if is_locating {
+                &mut self.locating_steps
+            } else {
+                &mut unlimited
+            };
+            let (result, cause) = budget
+                .run_with_step_limit(steps, |budget| attempt.run(&mut self.operations, budget));
+            self.longest_order = attempt
+                .search
+                .as_ref()
+                .map_or(0, |search| search.longest_order);
             if result == SearchResult::OutOfSteps && !(is_locating && self.locating_steps == 0) {
                 return None;
             }
@@ -134,7 +172,9 @@ impl<'c> SequentialConsistencyCheck<'c> {
                 SearchResult::OutOfMemory => return Some(self.result_of_stopped_search("memory")),
             }
         }
-        let Some((count, cause)) = self.impossible else { return Some(LevelResult::new_valid(LEVEL)) };
+        let Some((count, cause)) = self.impossible else {
+            return Some(LevelResult::new_valid(LEVEL));
+        };
         let cycle = self.find_precedence_cycle(budget);
         let violation = self.describe_violation(count, cause, &cycle);
         Some(LevelResult::new_invalid(LEVEL, 1, vec![violation]))
@@ -147,13 +187,16 @@ impl<'c> SequentialConsistencyCheck<'c> {
 
     fn choose_history_prefix_to_check(&self) -> Option<usize> {
         let all = self.operations.completed.len();
-        let Some((impossible, _)) = self.impossible else { return (self.possible < all).then_some(all) };
+        let Some((impossible, _)) = self.impossible else {
+            return (self.possible < all).then_some(all);
+        };
         let unknown = self.possible + 1..impossible;
         let guess = Some(self.guess).filter(|guess| unknown.contains(guess));
         (!unknown.is_empty()).then(|| guess.unwrap_or(self.possible.midpoint(impossible)))
     }
 
-    /// Returns new values for `guess` and `stride`. A `guess` with a known verdict starts a bisection.
+    /// Returns new values for `guess` and `stride`. A `guess` with a known verdict starts a
+    /// bisection.
     fn estimate_violation_position(&self, cause: ViolationCause) -> (usize, usize) {
         let (ViolationCause::NoWriter(op) | ViolationCause::PrecedenceCycle(op)) = cause else {
             return (0, usize::MAX);
@@ -165,8 +208,13 @@ impl<'c> SequentialConsistencyCheck<'c> {
     }
 
     fn release_memory_of_attempt(&mut self, budget: &mut Budget) {
-        if let Some(OrderSearchAttempt { precedence, search, .. }) = self.attempt.take() {
-            budget.release_memory(precedence.count_reserved_bytes() + search.map_or(0, |s| s.reserved));
+        if let Some(OrderSearchAttempt {
+            precedence, search, ..
+        }) = self.attempt.take()
+        {
+            budget.release_memory(
+                precedence.count_reserved_bytes() + search.map_or(0, |s| s.reserved),
+            );
         }
     }
 
@@ -178,23 +226,32 @@ impl<'c> SequentialConsistencyCheck<'c> {
             return LevelResult::new_unknown(LEVEL, note);
         };
         let note = format!(
-            "the search ran out of {resource} before it had located the first operation that no order explains: \
-             its response is one of the responses {} to {responses}",
+            "the search ran out of {resource} before it had located the first operation that no \
+             order explains: its response is one of the responses {} to {responses}",
             self.possible + 1
         );
         let violation = self.describe_violation_without_position(cause);
-        LevelResult { note: Some(note), ..LevelResult::new_invalid(LEVEL, 1, vec![violation]) }
+        LevelResult {
+            note: Some(note),
+            ..LevelResult::new_invalid(LEVEL, 1, vec![violation])
+        }
     }
 
     /// Derives the constraints a second time to record the edges of the cycle.
     fn find_precedence_cycle(&self, budget: &mut Budget) -> Vec<OrderEdge> {
-        let Some((count, ViolationCause::PrecedenceCycle(_))) = self.impossible else { return Vec::new() };
+        let Some((count, ViolationCause::PrecedenceCycle(_))) = self.impossible else {
+            return Vec::new();
+        };
         let operations = &self.operations;
         let mut attempt = OrderSearchAttempt::new(operations, count, budget);
         attempt.precedence.edges = Some(Vec::new());
-        let derivation = attempt.precedence.add_constraints(operations, &mut Budget::UNLIMITED.clone());
+        let derivation = attempt
+            .precedence
+            .add_constraints(operations, &mut Budget::UNLIMITED.clone());
         budget.release_memory(attempt.precedence.count_reserved_bytes());
-        let Err(Cycle(op)) = derivation else { return Vec::new() };
+        let Err(Cycle(op)) = derivation else {
+            return Vec::new();
+        };
         let mut edges_from: Vec<Vec<OrderEdge>> = vec![Vec::new(); operations.all.len()];
         let edges = attempt.precedence.edges.into_iter().flatten();
         edges.for_each(|edge| edges_from[edge.from as usize].push(edge));
@@ -202,8 +259,16 @@ impl<'c> SequentialConsistencyCheck<'c> {
             let SessionOp { session, place, .. } = operations.all[from as usize];
             let required = attempt.selection.required[session as usize] as usize;
             let next = operations.sessions[session as usize][..required].get(place as usize + 1);
-            let next = next.map(|&to| OrderEdge { from, to, reason: "which follows in the same process" });
-            edges_from[from as usize].iter().copied().chain(next).map(|edge| (edge.to, edge))
+            let next = next.map(|&to| OrderEdge {
+                from,
+                to,
+                reason: "which follows in the same process",
+            });
+            edges_from[from as usize]
+                .iter()
+                .copied()
+                .chain(next)
+                .map(|edge| (edge.to, edge))
         })
     }
 
@@ -217,19 +282,38 @@ impl<'c> SequentialConsistencyCheck<'c> {
         let (mut operations, mut reasons) = (Vec::new(), Vec::new());
         if let ViolationCause::NoWriter(reader) = cause {
             operations.push(self.find_operation_index(reader));
-            let reader = if reader == culprit { "it".to_owned() } else { self.describe_operation(reader) };
-            reasons.push(format!("no operation produces the state that {reader} demands"));
+            let reader = if reader == culprit {
+                "it".to_owned()
+            } else {
+                self.describe_operation(reader)
+            };
+            reasons.push(format!(
+                "no operation produces the state that {reader} demands"
+            ));
         }
-        operations.extend(cycle.iter().map(|edge| self.find_operation_index(edge.from)));
+        operations.extend(
+            cycle
+                .iter()
+                .map(|edge| self.find_operation_index(edge.from)),
+        );
         for edge in cycle.iter().take(EDGES_MAX) {
-            let (from, to) = (self.describe_operation(edge.from), self.describe_operation(edge.to));
+            let (from, to) = (
+                self.describe_operation(edge.from),
+                self.describe_operation(edge.to),
+            );
             reasons.push(format!("{from} must come before {to}, {}", edge.reason));
         }
         if cycle.len() > EDGES_MAX {
             let more = cycle.len() - EDGES_MAX;
-            reasons.push(format!("and {more} more constraints, which lead back to the first operation"));
+            reasons.push(format!(
+                "and {more} more constraints, which lead back to the first operation"
+            ));
         }
-        let (last, earlier, reasons) = (self.describe_operation(culprit), responses - 1, reasons.join(", "));
+        let (last, earlier, reasons) = (
+            self.describe_operation(culprit),
+            responses - 1,
+            reasons.join(", "),
+        );
         let colon = if reasons.is_empty() { "" } else { ": " };
         let story = format!(
             "no legal order of all operations explains {last} and keeps the order of each process \
@@ -241,14 +325,22 @@ impl<'c> SequentialConsistencyCheck<'c> {
     fn describe_violation_without_position(&self, cause: ViolationCause) -> LevelViolation {
         let story = "no legal order of all operations keeps the order of each process";
         let (op, why) = match cause {
-            ViolationCause::NoWriter(op) => (op, ["no operation produces the state that ", " demands"]),
+            ViolationCause::NoWriter(op) => {
+                (op, ["no operation produces the state that ", " demands"])
+            }
             ViolationCause::PrecedenceCycle(op) => (op, ["", " would have to come before itself"]),
             ViolationCause::Search => {
-                return LevelViolation { story: story.to_owned(), operations: Vec::new() };
+                return LevelViolation {
+                    story: story.to_owned(),
+                    operations: Vec::new(),
+                };
             }
         };
         let why = why.join(&self.describe_operation(op));
-        LevelViolation { story: format!("{story}: {why}"), operations: vec![self.find_operation_index(op)] }
+        LevelViolation {
+            story: format!("{story}: {why}"),
+            operations: vec![self.find_operation_index(op)],
+        }
     }
 
     fn find_operation_index(&self, op: u32) -> usize {
@@ -256,10 +348,20 @@ impl<'c> SequentialConsistencyCheck<'c> {
     }
 
     fn describe_operation(&self, op: u32) -> String {
-        let HistoryOperation { process, f, key, input, output, outcome, .. } =
-            &self.case.operations[self.find_operation_index(op)];
+        let HistoryOperation {
+            process,
+            f,
+            key,
+            input,
+            output,
+            outcome,
+            ..
+        } = &self.case.operations[self.find_operation_index(op)];
         let mut text = format!("`{}", shorten_text(f));
-        for value in key.iter().chain(Some(input).filter(|input| !input.is_nil())) {
+        for value in key
+            .iter()
+            .chain(Some(input).filter(|input| !input.is_nil()))
+        {
             text += &format!(" {}", value.to_short_text());
         }
         if *outcome == Completion::Ok && (f.is_read() || input != output) {

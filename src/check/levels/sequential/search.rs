@@ -1,18 +1,22 @@
 //! Searches for a legal order of the operations on all objects.
 //!
-//! Each step appends the next operation of a session to the order. A *search state* contains the progress of
-//! each session and the state of each object. The search never visits a search state twice.
+//! Each step appends the next operation of a session to the order. A *search state* contains the
+//! progress of each session and the state of each object. The search never visits a search state
+//! twice.
 //!
 //! Six pruning rules shorten the search, but never exclude all legal orders:
 //! 1. **Reads.** The search immediately appends an operation that changes no state.
 //! 2. **PrecedenceConstraints.** An operation waits for all its predecessors (see `constraints`).
-//! 3. **Lost states.** A write must not overwrite a state that a required operation needs and that no other
-//!    write can restore.
-//! 4. **Unread states.** If no other operation reads the current state, the search immediately appends a
-//!    write that precedes all other writes, or a write of a state that no operation reads.
-//! 5. **Useless operations.** At the end of a session, the search skips optional operations that change
-//!    nothing. If the last operations of several sessions have the same effect, the search tries only one.
-//! 6. **Unread objects.** Comparisons of search states ignore objects that no remaining operation reads.
+//! 3. **Lost states.** A write must not overwrite a state that a required operation needs and that
+//!    no other write can restore.
+//! 4. **Unread states.** If no other operation reads the current state, the search immediately
+//!    appends a write that precedes all other writes, or a write of a state that no operation
+//!    reads.
+//! 5. **Useless operations.** At the end of a session, the search skips optional operations that
+//!    change nothing. If the last operations of several sessions have the same effect, the search
+//!    tries only one.
+//! 6. **Unread objects.** Comparisons of search states ignore objects that no remaining operation
+//!    reads.
 //!
 //! **Cost:** exponential in the number of sessions in the worst case.
 
@@ -31,7 +35,8 @@ pub(super) struct SearchInput<'q> {
 #[derive(Clone, Default, Debug)]
 pub(super) struct OrderSearch {
     configuration: SearchState,
-    /// Each step contains a session and the previous state of an object. Backtracking tries other sessions.
+    /// Each step contains a session and the previous state of an object. Backtracking tries other
+    /// sessions.
     path: SearchPath<(u32, StateId), u32, ()>,
     /// The search stores only the hash of each search state, because some search states are large.
     visited: HashTable<u128, ()>,
@@ -55,7 +60,8 @@ struct SearchState {
     /// For each object, `reads` counts the remaining operations that need the state of the object.
     reads: Vec<u32>,
     optional_writes: Vec<u32>,
-    /// With the entry `(s, n)`, the next operation of a session waits for `n` operations of session `s`.
+    /// With the entry `(s, n)`, the next operation of a session waits for `n` operations of session
+    /// `s`.
     missing_predecessors: Vec<(u32, u32)>,
 }
 
@@ -96,18 +102,31 @@ impl SearchState {
     }
 
     /// Appends `op` to the order, or removes `op` if `undo` is true.
-    fn append_or_remove_op(&mut self, input: &SearchInput<'_>, op: &SessionOp, state: StateId, undo: bool) {
+    fn append_or_remove_op(
+        &mut self,
+        input: &SearchInput<'_>,
+        op: &SessionOp,
+        state: StateId,
+        undo: bool,
+    ) {
         let before = self.hash_session_and_object(op);
         self.states[op.object as usize] = state;
         self.done[op.session as usize] = op.place + u32::from(!undo);
         self.update_remaining_counts(input, op, undo);
-        self.hash = self.hash.wrapping_sub(before).wrapping_add(self.hash_session_and_object(op));
+        self.hash = self
+            .hash
+            .wrapping_sub(before)
+            .wrapping_add(self.hash_session_and_object(op));
     }
 
     fn hash_session_and_object(&self, op: &SessionOp) -> u128 {
         let (session, object) = (op.session as usize, op.object as usize);
         let is_read = self.reads[object] > 0;
-        let state = if is_read { hash_component(self.done.len() + object, self.states[object]) } else { 0 };
+        let state = if is_read {
+            hash_component(self.done.len() + object, self.states[object])
+        } else {
+            0
+        };
         hash_component(session, self.done[session]).wrapping_add(state)
     }
 
@@ -134,18 +153,28 @@ impl SearchState {
     fn next_op(&self, input: &SearchInput<'_>, session: usize) -> Option<SessionOp> {
         let place = self.done[session];
         let OpsBySession { all, sessions, .. } = &*input.operations;
-        (place < input.selection.included[session]).then(|| all[sessions[session][place as usize] as usize])
+        (place < input.selection.included[session])
+            .then(|| all[sessions[session][place as usize] as usize])
     }
 
-    /// Returns `None` if the next operation is illegal, or if pruning rule 2 or 3 excludes the operation.
-    fn next_legal_op(&mut self, input: &mut SearchInput<'_>, session: usize) -> Option<(SessionOp, StateId)> {
+    /// Returns `None` if the next operation is illegal, or if pruning rule 2 or 3 excludes the
+    /// operation.
+    fn next_legal_op(
+        &mut self,
+        input: &mut SearchInput<'_>,
+        session: usize,
+    ) -> Option<(SessionOp, StateId)> {
         let op = self.next_op(input, session)?;
         let is_required = input.selection.is_required_operation(&op);
-        if is_required && !input.precedence.clocks.is_empty() && self.waits_for_predecessor(input, &op) {
+        if is_required
+            && !input.precedence.clocks.is_empty()
+            && self.waits_for_predecessor(input, &op)
+        {
             return None;
         }
         let state = self.states[op.object as usize];
-        let after = Some(input.operations.state_after_op(&op, state)).filter(|&after| after != NONE)?;
+        let after =
+            Some(input.operations.state_after_op(&op, state)).filter(|&after| after != NONE)?;
         let own = u32::from(op.guard == state && is_required);
         let loses_required_state = after != state
             && input.operations.is_plain_register(op.object)
@@ -158,12 +187,16 @@ impl SearchState {
         let session = op.session as usize;
         let number = input.operations.sessions[session][op.place as usize];
         let clock = input.precedence.get_vector_clock(number);
-        // Operations often wait for the same predecessor again, so the search tests this predecessor first.
+        // Operations often wait for the same predecessor again, so the search tests this
+        // predecessor first.
         let (other, count) = self.missing_predecessors[session];
         if self.done[other as usize] < count && clock[other as usize] >= count {
             return true;
         }
-        let missing = clock.iter().zip(&self.done).position(|(before, done)| done < before);
+        let missing = clock
+            .iter()
+            .zip(&self.done)
+            .position(|(before, done)| done < before);
         if let Some(other) = missing {
             self.missing_predecessors[session] = (other as u32, clock[other]);
         }
@@ -177,25 +210,34 @@ impl SearchState {
             || input.selection.is_required_operation(op)
                 && input.operations.is_plain_register(op.object)
                 && self.demands[state as usize] <= u32::from(op.guard == state)
-                && (self.demands[op.leaves as usize] == 0 || self.precedes_all_other_writes(input, op))
+                && (self.demands[op.leaves as usize] == 0
+                    || self.precedes_all_other_writes(input, op))
     }
 
     fn precedes_all_other_writes(&self, input: &SearchInput<'_>, op: &SessionOp) -> bool {
         let is_later = |(session, writes): &(u32, Vec<u32>)| {
             let done = self.done[*session as usize];
-            let next = writes.partition_point(|&write| input.operations.all[write as usize].place < done);
+            let next =
+                writes.partition_point(|&write| input.operations.all[write as usize].place < done);
             let next = writes.get(next).filter(|_| *session != op.session);
-            next.is_none_or(|&next| input.precedence.get_vector_clock(next)[op.session as usize] > op.place)
+            next.is_none_or(|&next| {
+                input.precedence.get_vector_clock(next)[op.session as usize] > op.place
+            })
         };
         !input.precedence.clocks.is_empty()
             && self.optional_writes[op.object as usize] == 0
-            && input.precedence.writes[op.object as usize].iter().all(is_later)
+            && input.precedence.writes[op.object as usize]
+                .iter()
+                .all(is_later)
     }
 }
 
 impl OrderSearch {
     pub(super) fn new(input: &SearchInput<'_>) -> Self {
-        OrderSearch { configuration: SearchState::new(input), ..OrderSearch::default() }
+        OrderSearch {
+            configuration: SearchState::new(input),
+            ..OrderSearch::default()
+        }
     }
 
     pub(super) fn run(&mut self, input: &mut SearchInput<'_>, budget: &mut Budget) -> SearchResult {
@@ -211,8 +253,15 @@ impl OrderSearch {
             if self.configuration.required_left == 0 {
                 return SearchResult::Found;
             }
-            let states = input.operations.automata.iter().flatten().map(Automaton::memory_bytes).sum::<u64>();
-            let bytes = self.path.memory_bytes() + self.visited.estimate_peak_bytes(1) as u64 + states;
+            let states = input
+                .operations
+                .automata
+                .iter()
+                .flatten()
+                .map(Automaton::memory_bytes)
+                .sum::<u64>();
+            let bytes =
+                self.path.memory_bytes() + self.visited.estimate_peak_bytes(1) as u64 + states;
             if !budget.adjust_memory_reservation(&mut self.reserved, bytes) {
                 return SearchResult::OutOfMemory;
             }
@@ -229,17 +278,24 @@ impl OrderSearch {
             let op = operations.all[operations.sessions[session as usize][place as usize] as usize];
             configuration.append_or_remove_op(input, &op, state, true);
         });
-        let Some(((), session)) = next else { return false };
+        let Some(((), session)) = next else {
+            return false;
+        };
         let op = self.configuration.next_op(input, session as usize);
         let op = op.expect("a move has an operation");
-        let after = input.operations.state_after_op(&op, self.configuration.states[op.object as usize]);
+        let after = input
+            .operations
+            .state_after_op(&op, self.configuration.states[op.object as usize]);
         self.append_operation(input, &op, after);
         true
     }
 
     fn append_operation(&mut self, input: &SearchInput<'_>, op: &SessionOp, after: StateId) {
-        self.path.steps.push((op.session, self.configuration.states[op.object as usize]));
-        self.configuration.append_or_remove_op(input, op, after, false);
+        self.path
+            .steps
+            .push((op.session, self.configuration.states[op.object as usize]));
+        self.configuration
+            .append_or_remove_op(input, op, after, false);
     }
 
     fn append_operations_greedily(&mut self, input: &mut SearchInput<'_>, budget: &mut Budget) {
@@ -257,27 +313,37 @@ impl OrderSearch {
         }
     }
 
-    /// Tries operations with early responses first, because most legal orders are close to real-time order.
+    /// Tries operations with early responses first, because most legal orders are close to
+    /// real-time order.
     fn list_alternative_next_operations(&mut self, input: &mut SearchInput<'_>) {
         self.path.start_search_branch(());
         let mut moves: Vec<(bool, u32, u32, [u32; 4])> = Vec::new();
         for session in 0..self.configuration.done.len() {
-            let Some((op, after)) = self.configuration.next_legal_op(input, session) else { continue };
+            let Some((op, after)) = self.configuration.next_legal_op(input, session) else {
+                continue;
+            };
             let (configuration, operations) = (&self.configuration, &*input.operations);
             let is_optional = !input.selection.is_required_operation(&op);
             let is_last = op.place + 1 == input.selection.included[session];
             let is_useless = || {
                 after == configuration.states[op.object as usize]
-                    || operations.is_plain_register(op.object) && configuration.demands[after as usize] == 0
+                    || operations.is_plain_register(op.object)
+                        && configuration.demands[after as usize] == 0
             };
             let effect = [op.object, op.class, op.guard, op.leaves];
-            let has_equal = || moves.iter().any(|&(is_optional, .., other)| is_optional && other == effect);
+            let has_equal = || {
+                moves
+                    .iter()
+                    .any(|&(is_optional, .., other)| is_optional && other == effect)
+            };
             if is_optional && is_last && (is_useless() || has_equal()) {
                 continue;
             }
             moves.push((is_optional, op.event, session as u32, effect));
         }
         moves.sort_unstable_by(|a, b| b.cmp(a));
-        self.path.moves.extend(moves.into_iter().map(|(_, _, session, _)| session));
+        self.path
+            .moves
+            .extend(moves.into_iter().map(|(_, _, session, _)| session));
     }
 }

@@ -15,7 +15,8 @@ use crate::check::{Budget, CheckInput, ModelName, Specification, Verdict, judge}
 use crate::history::{Completion, Event, Function, History, HistoryOperation, Kind, Value};
 
 fn check_sequential_consistency(specification: &Specification, history: &History) -> LevelResult {
-    check_sequential_consistency_with_budget(specification, history, &mut Budget::UNLIMITED.clone()).unwrap()
+    check_sequential_consistency_with_budget(specification, history, &mut Budget::UNLIMITED.clone())
+        .unwrap()
 }
 
 fn check_sequential_consistency_with_budget(
@@ -23,7 +24,9 @@ fn check_sequential_consistency_with_budget(
     history: &History,
     budget: &mut Budget,
 ) -> Option<LevelResult> {
-    let case: CheckInput = specification.case(history, history.operations().unwrap()).unwrap();
+    let case: CheckInput = specification
+        .case(history, history.operations().unwrap())
+        .unwrap();
     SequentialConsistencyCheck::new(&case).run(budget)
 }
 
@@ -39,48 +42,106 @@ fn create_register_specification() -> Specification {
 fn literature_examples_have_the_expected_verdict() {
     let (valid, invalid) = (Verdict::Valid, Verdict::Invalid);
     let examples = [
-        ("store buffering: Dekker", "0: wx1 rynil | 1: wy1 rxnil", invalid),
-        ("store buffering, as it may end", "0: wx1 rynil | 1: wy1 rx1", valid),
+        (
+            "store buffering: Dekker",
+            "0: wx1 rynil | 1: wy1 rxnil",
+            invalid,
+        ),
+        (
+            "store buffering, as it may end",
+            "0: wx1 rynil | 1: wy1 rx1",
+            valid,
+        ),
         ("message passing", "0: wx1 wy1 | 1: ry1 rxnil", invalid),
-        ("message passing, received", "0: wx1 wy1 | 1: ry1 rx1", valid),
+        (
+            "message passing, received",
+            "0: wx1 wy1 | 1: ry1 rx1",
+            valid,
+        ),
         ("load buffering", "0: ry1 wx1 | 1: rx1 wy1", invalid),
-        ("independent reads of independent writes", "0: wx1 | 1: wy1 | 2: rx1 rynil | 3: ry1 rxnil", invalid),
+        (
+            "independent reads of independent writes",
+            "0: wx1 | 1: wy1 | 2: rx1 rynil | 3: ry1 rxnil",
+            invalid,
+        ),
         ("a stale read, in order", "0: wx1 wx2 | 1: rx1 rx2", valid),
-        ("a stale read in real time", "0: wx1@0-1 wx2@2-3 | 1: rx1@4-5 rx1@6-7", valid),
+        (
+            "a stale read in real time",
+            "0: wx1@0-1 wx2@2-3 | 1: rx1@4-5 rx1@6-7",
+            valid,
+        ),
         ("a read of the future", "0: rx1@0-1 | 1: wx1@2-3", valid),
-        ("coherence", "0: wx1 | 1: wx2 | 2: rx1 rx2 | 3: rx2 rx1", invalid),
-        ("writes to causality", "0: wx1 | 1: rx1 wy1 | 2: ry1 rxnil", invalid),
-        ("two queues of Herlihy and Wing, as registers", "0: wx1 wy1 rxnil | 1: wy2 wx2 ry1", invalid),
-        ("an unanswered write that is seen", "0: wx1? | 1: rx1", valid),
-        ("an unanswered write that is not", "0: wx1? | 1: rxnil rxnil", valid),
-        ("an unanswered write that ends", "0: wx1? | 1: rx1 rxnil", invalid),
+        (
+            "coherence",
+            "0: wx1 | 1: wx2 | 2: rx1 rx2 | 3: rx2 rx1",
+            invalid,
+        ),
+        (
+            "writes to causality",
+            "0: wx1 | 1: rx1 wy1 | 2: ry1 rxnil",
+            invalid,
+        ),
+        (
+            "two queues of Herlihy and Wing, as registers",
+            "0: wx1 wy1 rxnil | 1: wy2 wx2 ry1",
+            invalid,
+        ),
+        (
+            "an unanswered write that is seen",
+            "0: wx1? | 1: rx1",
+            valid,
+        ),
+        (
+            "an unanswered write that is not",
+            "0: wx1? | 1: rxnil rxnil",
+            valid,
+        ),
+        (
+            "an unanswered write that ends",
+            "0: wx1? | 1: rx1 rxnil",
+            invalid,
+        ),
         ("a failed write that is seen", "0: wx1! | 1: rx1", invalid),
         ("two winners", "0: cxnil,1 | 1: cxnil,2", invalid),
-        ("values written twice", "0: wx1 wx2 wx1 | 1: rx2 rx1 rx2", invalid),
-        ("values written twice, enough", "0: wx1 wx2 wx1 | 1: rx1 rx2 rx1", valid),
+        (
+            "values written twice",
+            "0: wx1 wx2 wx1 | 1: rx2 rx1 rx2",
+            invalid,
+        ),
+        (
+            "values written twice, enough",
+            "0: wx1 wx2 wx1 | 1: rx1 rx2 rx1",
+            valid,
+        ),
     ];
     for (name, text, expected) in examples {
-        assert_eq!(check_sequential_consistency_of_text(text), expected, "{name}");
+        assert_eq!(
+            check_sequential_consistency_of_text(text),
+            expected,
+            "{name}"
+        );
     }
 }
 
 #[test]
 fn violation_explains_a_cycle_of_operations() {
     let violation = |text: &str| {
-        let finding = check_sequential_consistency(&create_register_specification(), &parse_history(text));
+        let finding =
+            check_sequential_consistency(&create_register_specification(), &parse_history(text));
         let violation = finding.examples.into_iter().next().unwrap();
         (violation.story, violation.operations)
     };
     let (story, operations) = violation("0: wx1 rynil | 1: wy1 rxnil");
     assert_eq!(
         story,
-        "no legal order of all operations explains `read \"x\" = null` of process 1 and keeps the order \
-         of each process (the 3 operations with earlier responses have such an order): `write \"y\" 1` of \
-         process 1 must come before `read \"x\" = null` of process 1, which follows in the same process, \
-         `read \"x\" = null` of process 1 must come before `write \"x\" 1` of process 0, which overwrites \
-         the value that it reads, `write \"x\" 1` of process 0 must come before `read \"y\" = null` of \
-         process 0, which follows in the same process, `read \"y\" = null` of process 0 must come before \
-         `write \"y\" 1` of process 1, which overwrites the value that it reads"
+        "no legal order of all operations explains `read \"x\" = null` of process 1 and keeps \
+         the order of each process (the 3 operations with earlier responses have such an order): \
+         `write \"y\" 1` of process 1 must come before `read \"x\" = null` of process 1, which \
+         follows in the same process, `read \"x\" = null` of process 1 must come before `write \
+         \"x\" 1` of process 0, which overwrites the value that it reads, `write \"x\" 1` of \
+         process 0 must come before `read \"y\" = null` of process 0, which follows in the same \
+         process, `read \"y\" = null` of process 0 must come before `write \"y\" 1` of process \
+         1, which overwrites the value that it reads"
     );
     assert_eq!(operations, [2, 0, 1, 3]);
     let (story, operations) = violation("0: wx1! | 1: rx1");
@@ -95,8 +156,13 @@ fn violation_explains_a_cycle_of_operations() {
 fn exhausted_search_budget_gives_an_unknown_verdict() {
     let history = parse_history("0: wx1 wx2 wx1 | 1: rx2 rx1 rx2");
     let specification = create_register_specification();
-    let case = specification.case(&history, history.operations().unwrap()).unwrap();
-    let (mut check, mut budget) = (SequentialConsistencyCheck::new(&case), Budget::new(7, 1 << 20));
+    let case = specification
+        .case(&history, history.operations().unwrap())
+        .unwrap();
+    let (mut check, mut budget) = (
+        SequentialConsistencyCheck::new(&case),
+        Budget::new(7, 1 << 20),
+    );
     assert_eq!(check.run(&mut budget), None);
     let finding = check.stop_search_early(&mut budget);
     assert_eq!(finding.verdict, Verdict::Unknown);
@@ -104,9 +170,16 @@ fn exhausted_search_budget_gives_an_unknown_verdict() {
         finding.note.as_deref(),
         Some("the search ran out of steps: the longest legal order has 0 of 6 operations")
     );
-    let finding = SequentialConsistencyCheck::new(&case).run(&mut Budget::new(1_000, 100)).unwrap();
+    let finding = SequentialConsistencyCheck::new(&case)
+        .run(&mut Budget::new(1_000, 100))
+        .unwrap();
     assert_eq!(finding.verdict, Verdict::Unknown);
-    assert!(finding.note.unwrap().starts_with("the search ran out of memory"));
+    assert!(
+        finding
+            .note
+            .unwrap()
+            .starts_with("the search ran out of memory")
+    );
 }
 
 #[derive(Clone, Debug)]
@@ -121,17 +194,30 @@ struct HistorySize {
     operations: u64,
 }
 
-const USUAL: HistorySize = HistorySize { objects: 3, operations: 7 };
+const USUAL: HistorySize = HistorySize {
+    objects: 3,
+    operations: 7,
+};
 
 impl HistoryOfSeveralObjects {
-    fn generate_history(g: &mut Gen, model: ModelName, size: HistorySize) -> HistoryOfSeveralObjects {
+    fn generate_history(
+        g: &mut Gen,
+        model: ModelName,
+        size: HistorySize,
+    ) -> HistoryOfSeveralObjects {
         let noise = [0, 2, 4, 8][u64::arbitrary(g) as usize % 4];
         let objects = 1 + u64::arbitrary(g) % size.objects;
         let operations = size.operations / objects;
-        let generator = HistoryGenerator { model, operations, unique: bool::arbitrary(g), noise };
+        let generator = HistoryGenerator {
+            model,
+            operations,
+            unique: bool::arbitrary(g),
+            noise,
+        };
         let specification = generator.generate_history(g).specification;
-        let parts: Vec<Vec<HistoryOperation>> =
-            (0..objects).map(|_| generator.generate_history(g).history.operations().unwrap()).collect();
+        let parts: Vec<Vec<HistoryOperation>> = (0..objects)
+            .map(|_| generator.generate_history(g).history.operations().unwrap())
+            .collect();
         let mut below = |limit: usize| u64::arbitrary(g) as usize % limit;
         let clients = 1 + below(4);
         let mut sessions: Vec<Vec<HistoryOperation>> = vec![Vec::new(); clients];
@@ -146,28 +232,57 @@ impl HistoryOfSeveralObjects {
         });
         let mut names: Vec<u64> = (0..clients as u64).collect();
         let mut events = Vec::new();
-        let order =
-            interleave_lists_randomly(&sessions, &mut below, |client, operation| (client, operation.clone()));
+        let order = interleave_lists_randomly(&sessions, &mut below, |client, operation| {
+            (client, operation.clone())
+        });
         for (client, operation) in order {
-            let HistoryOperation { f, key, input, output, outcome, returned, .. } = operation;
+            let HistoryOperation {
+                f,
+                key,
+                input,
+                output,
+                outcome,
+                returned,
+                ..
+            } = operation;
             let kind = match outcome {
                 Completion::Ok => Kind::Ok,
                 Completion::Fail => Kind::Fail,
                 Completion::Info => Kind::Info,
             };
             let process = names[client];
-            let event =
-                |kind, value| Event { process, kind, f: f.clone(), key: key.clone(), value, time: None };
+            let event = |kind, value| Event {
+                process,
+                kind,
+                f: f.clone(),
+                key: key.clone(),
+                value,
+                time: None,
+            };
             events.push(event(Kind::Invoke, input.clone()));
             if outcome == Completion::Info {
                 // If an operation never returns, the client continues as a new process.
-                names[client] += if returned.is_none() { clients as u64 } else { 0 };
+                names[client] += if returned.is_none() {
+                    clients as u64
+                } else {
+                    0
+                };
             }
             if returned.is_some() {
-                events.push(event(kind, if outcome == Completion::Ok { output } else { input }));
+                events.push(event(
+                    kind,
+                    if outcome == Completion::Ok {
+                        output
+                    } else {
+                        input
+                    },
+                ));
             }
         }
-        HistoryOfSeveralObjects { specification, history: History::new(events) }
+        HistoryOfSeveralObjects {
+            specification,
+            history: History::new(events),
+        }
     }
 
     /// Clients write most values several times, so the order of the writes is hard to find.
@@ -190,15 +305,32 @@ impl HistoryOfSeveralObjects {
                 }
                 value => (Function::Write, value.clone(), value),
             };
-            let kind = if below(crash) == 0 { Kind::Info } else { Kind::Ok };
-            let event =
-                |kind, value| Event { process, kind, f: f.clone(), key: key.clone(), value, time: None };
-            names[client] += if kind == Kind::Info { clients as u64 } else { 0 };
+            let kind = if below(crash) == 0 {
+                Kind::Info
+            } else {
+                Kind::Ok
+            };
+            let event = |kind, value| Event {
+                process,
+                kind,
+                f: f.clone(),
+                key: key.clone(),
+                value,
+                time: None,
+            };
+            names[client] += if kind == Kind::Info {
+                clients as u64
+            } else {
+                0
+            };
             events.push(event(Kind::Invoke, input.clone()));
             events.push(event(kind, if kind == Kind::Info { input } else { output }));
         }
         let specification = Specification::new(ModelName::CasRegister, Value::Int(1));
-        HistoryOfSeveralObjects { specification, history: History::new(events) }
+        HistoryOfSeveralObjects {
+            specification,
+            history: History::new(events),
+        }
     }
 
     fn history_operations(&self) -> Vec<HistoryOperation> {
@@ -220,13 +352,24 @@ impl HistoryOfSeveralObjects {
             .map(|place| (operations[place].returned.unwrap(), place))
             .collect();
         answers.sort_unstable();
-        answers.into_iter().find(|&(at, _)| !possible(at)).map(|(_, place)| place)
+        answers
+            .into_iter()
+            .find(|&(at, _)| !possible(at))
+            .map(|(_, place)| place)
     }
 
     fn verdict_agrees_with_brute_force(&self, wrong: PlantedCheckerBug) -> bool {
         let finding = self.check_sequential_consistency();
-        let first = finding.examples.first().and_then(|violation| violation.operations.last().copied());
-        finding.verdict == if first.is_some() { Verdict::Invalid } else { Verdict::Valid }
+        let first = finding
+            .examples
+            .first()
+            .and_then(|violation| violation.operations.last().copied());
+        finding.verdict
+            == if first.is_some() {
+                Verdict::Invalid
+            } else {
+                Verdict::Valid
+            }
             && first == self.find_first_impossible_response(wrong)
     }
 }
@@ -258,7 +401,10 @@ impl Arbitrary for HistoryOfSeveralObjects {
 fn compare_with_brute_force(cases: u64) {
     thread_local!(static SEEN: Cell<[[u64; 2]; ModelName::ALL.len()]> =
         const { Cell::new([[0; 2]; ModelName::ALL.len()]) });
-    #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes cases by value")]
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "quickcheck passes cases by value"
+    )]
     fn verdict_matches_brute_force(mixed: HistoryOfSeveralObjects) -> TestResult {
         let mut seen = SEEN.get();
         let is_invalid = mixed.check_sequential_consistency().verdict == Verdict::Invalid;
@@ -271,7 +417,9 @@ fn compare_with_brute_force(cases: u64) {
                 mixed.check_sequential_consistency(),
                 mixed.find_first_impossible_response(PlantedCheckerBug::Nothing),
             );
-            TestResult::error(format!("{mixed:#?}\n{finding:#?}\nbrute force finds {first:?}"))
+            TestResult::error(format!(
+                "{mixed:#?}\n{finding:#?}\nbrute force finds {first:?}"
+            ))
         }
     }
     QuickCheck::new()
@@ -280,7 +428,10 @@ fn compare_with_brute_force(cases: u64) {
         .max_tests(cases)
         .quickcheck(verdict_matches_brute_force as fn(HistoryOfSeveralObjects) -> TestResult);
     for (model, [valid, invalid]) in ModelName::ALL.into_iter().zip(SEEN.get()) {
-        assert!(valid > 0 && invalid > 0, "{model}: {valid} valid, {invalid} invalid");
+        assert!(
+            valid > 0 && invalid > 0,
+            "{model}: {valid} valid, {invalid} invalid"
+        );
     }
 }
 
@@ -295,13 +446,15 @@ fn sequential_check_agrees_with_brute_force_on_many_histories() {
     compare_with_brute_force(200_000);
 }
 
-/// The test plants bugs in the brute-force check. Each bug must change the result for at least one history.
+/// The test plants bugs in the brute-force check. Each bug must change the result for at least one
+/// history.
 #[test]
 fn comparison_with_brute_force_detects_planted_bugs() {
     let mut g = Gen::from_size_and_seed(100, 1);
     for model in [ModelName::Register, ModelName::CasRegister, ModelName::Kv] {
-        let all: Vec<HistoryOfSeveralObjects> =
-            (0..1_500).map(|_| HistoryOfSeveralObjects::generate_history(&mut g, model, USUAL)).collect();
+        let all: Vec<HistoryOfSeveralObjects> = (0..1_500)
+            .map(|_| HistoryOfSeveralObjects::generate_history(&mut g, model, USUAL))
+            .collect();
         let mistakes = [
             PlantedCheckerBug::EachObjectAlone,
             PlantedCheckerBug::IgnoresSessions,
@@ -312,7 +465,8 @@ fn comparison_with_brute_force_detects_planted_bugs() {
         ];
         for wrong in mistakes {
             assert!(
-                all.iter().any(|mixed| !mixed.verdict_agrees_with_brute_force(wrong)),
+                all.iter()
+                    .any(|mixed| !mixed.verdict_agrees_with_brute_force(wrong)),
                 "{model}: {wrong:?} was not found"
             );
         }
@@ -328,15 +482,28 @@ fn linearizable_histories_are_sequentially_consistent() {
             let mixed = HistoryOfSeveralObjects::generate_history(
                 &mut g,
                 model,
-                HistorySize { objects: 3, operations: 15 },
+                HistorySize {
+                    objects: 3,
+                    operations: 15,
+                },
             );
             (mixed.specification, mixed.history)
         } else {
-            let generator = HistoryGenerator { model, operations: 15, unique: round % 3 == 0, noise: 16 };
-            let SmallHistory { specification, history } = generator.generate_history(&mut g);
+            let generator = HistoryGenerator {
+                model,
+                operations: 15,
+                unique: round % 3 == 0,
+                noise: 16,
+            };
+            let SmallHistory {
+                specification,
+                history,
+            } = generator.generate_history(&mut g);
             (specification, history)
         };
-        let case = specification.case(&history, history.operations().unwrap()).unwrap();
+        let case = specification
+            .case(&history, history.operations().unwrap())
+            .unwrap();
         let strong = judge(&case, &mut Budget::UNLIMITED.clone()).verdict;
         let weak = check_sequential_consistency_with_budget(
             &specification,
@@ -344,11 +511,17 @@ fn linearizable_histories_are_sequentially_consistent() {
             &mut Budget::new(50_000_000, 1 << 30),
         );
         let weak = weak.map(|finding| finding.verdict);
-        assert!(strong == Verdict::Invalid || weak == Some(Verdict::Valid), "{weak:?}: {history:?}");
+        assert!(
+            strong == Verdict::Invalid || weak == Some(Verdict::Valid),
+            "{weak:?}: {history:?}"
+        );
         linearizable += u32::from(strong == Verdict::Valid);
         weaker += u32::from(strong == Verdict::Invalid && weak == Some(Verdict::Valid));
     }
-    assert!(linearizable > 700 && weaker > 200, "{linearizable} are, {weaker} are only sequential");
+    assert!(
+        linearizable > 700 && weaker > 200,
+        "{linearizable} are, {weaker} are only sequential"
+    );
 }
 
 #[test]
@@ -360,8 +533,14 @@ fn resumed_check_agrees_with_uninterrupted_check() {
             ModelName::ALL[round % ModelName::ALL.len()],
             USUAL,
         );
-        let case = mixed.specification.case(&mixed.history, mixed.history_operations()).unwrap();
-        let (mut check, mut budget) = (SequentialConsistencyCheck::new(&case), Budget::new(0, 1 << 30));
+        let case = mixed
+            .specification
+            .case(&mixed.history, mixed.history_operations())
+            .unwrap();
+        let (mut check, mut budget) = (
+            SequentialConsistencyCheck::new(&case),
+            Budget::new(0, 1 << 30),
+        );
         let finding = loop {
             match check.run(&mut budget) {
                 Some(finding) => break finding,
@@ -384,9 +563,15 @@ enum PlantedCheckerBug {
     IgnoresResults,
 }
 
-fn list_sessions(operations: &[HistoryOperation], wrong: PlantedCheckerBug) -> Vec<Vec<&HistoryOperation>> {
+fn list_sessions(
+    operations: &[HistoryOperation],
+    wrong: PlantedCheckerBug,
+) -> Vec<Vec<&HistoryOperation>> {
     let mut sessions: Vec<Vec<&HistoryOperation>> = Vec::new();
-    for operation in operations.iter().filter(|operation| operation.outcome != Completion::Fail) {
+    for operation in operations
+        .iter()
+        .filter(|operation| operation.outcome != Completion::Fail)
+    {
         let is_open = |session: &&mut Vec<&HistoryOperation>| {
             let last = session[session.len() - 1];
             last.process == operation.process && last.outcome == Completion::Ok
@@ -404,7 +589,10 @@ fn list_sessions(operations: &[HistoryOperation], wrong: PlantedCheckerBug) -> V
     if wrong == PlantedCheckerBug::InfoContinuesSession {
         let mut whole: Vec<Vec<&HistoryOperation>> = Vec::new();
         for session in sessions {
-            match whole.iter_mut().find(|whole| whole[0].process == session[0].process) {
+            match whole
+                .iter_mut()
+                .find(|whole| whole[0].process == session[0].process)
+            {
                 Some(whole) => whole.extend(session),
                 None => whole.push(session),
             }
@@ -430,20 +618,31 @@ fn has_legal_order(
     horizon: usize,
     wrong: PlantedCheckerBug,
 ) -> bool {
-    let mut keys: Vec<Option<&Value>> = operations.iter().map(|operation| operation.key.as_ref()).collect();
+    let mut keys: Vec<Option<&Value>> = operations
+        .iter()
+        .map(|operation| operation.key.as_ref())
+        .collect();
     keys.sort();
     keys.dedup();
     let search = |operations: &[HistoryOperation]| {
         let sessions = list_sessions(operations, wrong);
         let done = vec![0; sessions.len()];
-        InterleavingSearch { specification, sessions, horizon, wrong, order: Vec::new() }
-            .can_complete_order(&done)
+        InterleavingSearch {
+            specification,
+            sessions,
+            horizon,
+            wrong,
+            order: Vec::new(),
+        }
+        .can_complete_order(&done)
     };
     if wrong != PlantedCheckerBug::EachObjectAlone {
         return search(operations);
     }
     keys.into_iter().all(|key| {
-        let of_key = operations.iter().filter(|operation| operation.key.as_ref() == key);
+        let of_key = operations
+            .iter()
+            .filter(|operation| operation.key.as_ref() == key);
         search(&of_key.cloned().collect::<Vec<_>>())
     })
 }
@@ -458,14 +657,23 @@ impl InterleavingSearch<'_> {
             return true;
         }
         (0..done.len()).any(|session| {
-            let Some(&next) = self.sessions[session].get(done[session]) else { return false };
+            let Some(&next) = self.sessions[session].get(done[session]) else {
+                return false;
+            };
             let in_time = |o: &&HistoryOperation| o.returned.is_none_or(|at| at > next.invoked);
             if self.wrong == PlantedCheckerBug::RespectsRealTime && !left.iter().all(in_time) {
                 return false;
             }
             let at = 2 * self.order.len();
-            let returned = next.returned.filter(|_| next.outcome == Completion::Ok).map(|_| at + 1);
-            self.order.push(HistoryOperation { invoked: at, returned, ..next.clone() });
+            let returned = next
+                .returned
+                .filter(|_| next.outcome == Completion::Ok)
+                .map(|_| at + 1);
+            self.order.push(HistoryOperation {
+                invoked: at,
+                returned,
+                ..next.clone()
+            });
             let of_key = |o: &&HistoryOperation| o.key == next.key;
             let one: Vec<HistoryOperation> = self.order.iter().filter(of_key).cloned().collect();
             let mistake = if self.wrong == PlantedCheckerBug::IgnoresResults {
@@ -475,7 +683,8 @@ impl InterleavingSearch<'_> {
             };
             let all = self.sessions.iter().flatten().copied();
             let known: Vec<HistoryOperation> = all.filter(of_key).cloned().collect();
-            let is_legal = find_first_impossible_return(self.specification, &one, &known, mistake).is_none();
+            let is_legal =
+                find_first_impossible_return(self.specification, &one, &known, mistake).is_none();
             let mut done = done.to_vec();
             done[session] += 1;
             let found = is_legal && self.can_complete_order(&done);
@@ -485,8 +694,8 @@ impl InterleavingSearch<'_> {
     }
 }
 
-/// The replicas of the store lag behind. The histories of the store are sequentially consistent, but far
-/// from linearizable.
+/// The replicas of the store lag behind. The histories of the store are sequentially consistent,
+/// but far from linearizable.
 #[derive(Clone, Copy)]
 struct LaggingStore {
     operations: usize,
@@ -500,7 +709,10 @@ struct PseudoRandomGenerator(u64);
 
 impl PseudoRandomGenerator {
     fn draw_number_below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self
+            .0
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % limit
     }
 }
@@ -514,23 +726,40 @@ impl LaggingStore {
             (0..self.clients).map(|_| (0, HashTable::new())).collect();
         let mut events = Vec::new();
         for number in 0..self.operations {
-            let (client, key) = (random.draw_number_below(self.clients), random.draw_number_below(self.keys));
+            let (client, key) = (
+                random.draw_number_below(self.clients),
+                random.draw_number_below(self.keys),
+            );
             let (until, values) = &mut seen[client as usize];
             let writes = random.draw_number_below(self.writes) == 0;
             if writes {
                 log.push((key, number as i64));
             }
-            let lag = if writes { 0 } else { random.draw_number_below(log.len() as u64 - *until as u64 + 1) };
+            let lag = if writes {
+                0
+            } else {
+                random.draw_number_below(log.len() as u64 - *until as u64 + 1)
+            };
             for &(key, value) in &log[*until..log.len() - lag as usize] {
                 values.insert(key, value);
             }
             *until = log.len() - lag as usize;
             let read = values.get(&key).map_or(Value::Nil, |&value| value.into());
-            let (f, asked) =
-                if writes { (Function::Write, read.clone()) } else { (Function::Read, Value::Nil) };
+            let (f, asked) = if writes {
+                (Function::Write, read.clone())
+            } else {
+                (Function::Read, Value::Nil)
+            };
             let event = |kind, value| {
                 let key = Some((key as i64).into());
-                Event { process: client, kind, f: f.clone(), key, value, time: None }
+                Event {
+                    process: client,
+                    kind,
+                    f: f.clone(),
+                    key,
+                    value,
+                    time: None,
+                }
             };
             events.push(event(Kind::Invoke, asked));
             events.push(event(Kind::Ok, read));
@@ -546,7 +775,11 @@ fn replace_result_with_older_value(mut history: History) -> Option<History> {
     for at in (middle..history.events.len()).filter(|&at| is_result(&&history.events[at])) {
         let event = &history.events[at];
         let same = |other: &&Event| other.process == event.process && other.key == event.key;
-        let mut earlier = history.events[..at].iter().filter(is_result).filter(same).rev();
+        let mut earlier = history.events[..at]
+            .iter()
+            .filter(is_result)
+            .filter(same)
+            .rev();
         if earlier.next().is_some_and(|last| last.value == event.value)
             && let Some(other) = earlier.find(|other| other.value != event.value)
         {
@@ -560,11 +793,19 @@ fn replace_result_with_older_value(mut history: History) -> Option<History> {
 #[test]
 fn order_search_needs_few_steps_for_unique_values() {
     for (clients, keys, writes) in [(5, 1, 2), (5, 10, 2), (10, 3, 4), (10, 1_000, 3), (2, 2, 2)] {
-        let store = LaggingStore { operations: 10_000, clients, keys, writes };
+        let store = LaggingStore {
+            operations: 10_000,
+            clients,
+            keys,
+            writes,
+        };
         let history = store.generate_history(clients * keys);
         let mut budget = Budget::new(200_000, 1 << 26);
-        let finding =
-            check_sequential_consistency_with_budget(&create_register_specification(), &history, &mut budget);
+        let finding = check_sequential_consistency_with_budget(
+            &create_register_specification(),
+            &history,
+            &mut budget,
+        );
         let text = format!(
             "{clients} clients, {keys} keys, 1 of {writes} writes: {} left",
             budget.count_remaining_steps()
@@ -584,9 +825,15 @@ fn order_search_needs_few_steps_for_unique_values() {
 #[test]
 #[ignore = "takes a while"]
 fn history_with_100_000_operations_has_a_legal_order() {
-    let store = LaggingStore { operations: 100_000, clients: 10, keys: 20, writes: 3 };
+    let store = LaggingStore {
+        operations: 100_000,
+        clients: 10,
+        keys: 20,
+        writes: 3,
+    };
     assert_eq!(
-        check_sequential_consistency(&create_register_specification(), &store.generate_history(1)).verdict,
+        check_sequential_consistency(&create_register_specification(), &store.generate_history(1))
+            .verdict,
         Verdict::Valid
     );
 }

@@ -12,15 +12,25 @@ fn list_violated_levels(text: &str) -> String {
     parse_and_check_accesses(text, |accesses| {
         let order = CausalOrder::new(accesses);
         let own = SessionConstraints::new(accesses, &order);
-        let checker = SessionGuaranteeChecker { accesses, order: &order, own: &own, may_continue: &|| true };
+        let checker = SessionGuaranteeChecker {
+            accesses,
+            order: &order,
+            own: &own,
+            may_continue: &|| true,
+        };
         let explained = WitnessSearchResult::new(accesses).explained_sessions;
         let mut results = vec![
             checker.check_level(Level::CausalConvergent),
             causal::check_causal_memory(accesses, &order, &explained, &|| true),
         ];
         results.extend(Level::GUARANTEES.map(|level| checker.check_level(level)));
-        let violated = results.iter().filter(|result| result.verdict == Verdict::Invalid);
-        violated.map(|result| abbreviate_level(result.level)).collect::<Vec<_>>().join(" ")
+        let violated = results
+            .iter()
+            .filter(|result| result.verdict == Verdict::Invalid);
+        violated
+            .map(|result| abbreviate_level(result.level))
+            .collect::<Vec<_>>()
+            .join(" ")
     })
 }
 
@@ -28,9 +38,18 @@ fn list_violated_levels(text: &str) -> String {
 fn report_explains_at_most_three_violations() {
     let text = "0: wx1 wx2 wy1 wy2 wz1 wz2 wq1 wq2 | 1: rx2 ry2 rz2 rq2 rx1 ry1 rz1 rq1";
     let report = check_all_levels(&parse_history(text));
-    for level in [Level::CausalConvergent, Level::Causal, Level::MonotonicReads, Level::MonotonicWrites] {
+    for level in [
+        Level::CausalConvergent,
+        Level::Causal,
+        Level::MonotonicReads,
+        Level::MonotonicWrites,
+    ] {
         let result = report.level_result(level);
-        assert_eq!((result.violations, result.examples.len()), (4, 3), "{level}");
+        assert_eq!(
+            (result.violations, result.examples.len()),
+            (4, 3),
+            "{level}"
+        );
     }
 }
 
@@ -64,13 +83,18 @@ impl Arbitrary for SmallRegisterHistory {
             .collect();
         for key in 0..KEYS {
             let mut writes = 0;
-            for access in accesses.iter_mut().filter(|access| !access.is_read && access.key == key) {
+            for access in accesses
+                .iter_mut()
+                .filter(|access| !access.is_read && access.key == key)
+            {
                 writes += 1;
                 access.is_read = writes > MAX_WRITES_PER_KEY;
                 access.version = writes.min(MAX_WRITES_PER_KEY);
             }
             let last = writes.min(MAX_WRITES_PER_KEY);
-            let reads = accesses.iter_mut().filter(|access| access.is_read && access.key == key);
+            let reads = accesses
+                .iter_mut()
+                .filter(|access| access.is_read && access.key == key);
             reads.for_each(|read| read.version %= last + 1);
         }
         SmallRegisterHistory(accesses)
@@ -104,7 +128,12 @@ impl SmallRegisterHistory {
             }
             [kind, key, version] => {
                 let (key, version) = (usize::from(key - b'x'), usize::from(version - b'0'));
-                Some(GeneratedAccess { session, is_read: kind == b'r', key, version })
+                Some(GeneratedAccess {
+                    session,
+                    is_read: kind == b'r',
+                    key,
+                    version,
+                })
             }
             [b'|'] => None,
             _ => panic!("unknown word `{word}`"),
@@ -114,8 +143,15 @@ impl SmallRegisterHistory {
 
     fn format_history(&self) -> String {
         let word = |access: &GeneratedAccess| {
-            let (kind, key) = (if access.is_read { 'r' } else { 'w' }, ["x", "y"][access.key]);
-            let value = if access.version == 0 { "nil".to_owned() } else { access.version.to_string() };
+            let (kind, key) = (
+                if access.is_read { 'r' } else { 'w' },
+                ["x", "y"][access.key],
+            );
+            let value = if access.version == 0 {
+                "nil".to_owned()
+            } else {
+                access.version.to_string()
+            };
             format!("{}: {kind}{key}{value}", access.session)
         };
         self.0.iter().map(word).collect::<Vec<_>>().join(" | ")
@@ -127,11 +163,15 @@ impl SmallRegisterHistory {
 
     fn find_write(&self, read: usize) -> Option<usize> {
         let GeneratedAccess { key, version, .. } = self.0[read];
-        self.0.iter().position(|access| !access.is_read && (access.key, access.version) == (key, version))
+        self.0
+            .iter()
+            .position(|access| !access.is_read && (access.key, access.version) == (key, version))
     }
 
     fn list_writes(&self) -> Vec<usize> {
-        (0..self.0.len()).filter(|&at| !self.0[at].is_read).collect()
+        (0..self.0.len())
+            .filter(|&at| !self.0[at].is_read)
+            .collect()
     }
 
     fn list_visible_writes(&self, level: Level) -> Vec<Vec<bool>> {
@@ -142,14 +182,17 @@ impl SmallRegisterHistory {
             let earlier = visible.clone();
             for at in 0..count {
                 if self.0[at].is_read {
-                    self.find_write(at).into_iter().for_each(|write| visible[at][write] = true);
+                    self.find_write(at)
+                        .into_iter()
+                        .for_each(|write| visible[at][write] = true);
                 }
                 for before in self.list_earlier_accesses(at) {
                     let is_read = self.0[before].is_read;
                     if is_convergent || (is_read && level != Level::ReadYourWrites) {
                         (0..count).for_each(|write| visible[at][write] |= earlier[before][write]);
                     }
-                    visible[at][before] |= !is_read && (is_convergent || level == Level::ReadYourWrites);
+                    visible[at][before] |=
+                        !is_read && (is_convergent || level == Level::ReadYourWrites);
                 }
                 for write in (0..count).filter(|&write| earlier[at][write]) {
                     for before in self.list_earlier_accesses(write) {
@@ -158,7 +201,8 @@ impl SmallRegisterHistory {
                             visible[at][before] = true;
                         }
                         if is_read && (is_convergent || level == Level::WritesFollowReads) {
-                            (0..count).for_each(|other| visible[at][other] |= earlier[before][other]);
+                            (0..count)
+                                .for_each(|other| visible[at][other] |= earlier[before][other]);
                         }
                     }
                 }
@@ -181,27 +225,40 @@ impl SmallRegisterHistory {
         let place = |write: usize| order.iter().position(|&other| other == write).unwrap();
         let key = |at: usize| self.0[at].key;
         let read_is_explained = |read: usize| {
-            let seen = (0..self.0.len()).filter(|&write| visible[read][write] && key(write) == key(read));
+            let seen =
+                (0..self.0.len()).filter(|&write| visible[read][write] && key(write) == key(read));
             seen.max_by_key(|&write| place(write)) == self.find_write(read)
         };
         let write_is_in_order = |write: usize| {
             self.list_earlier_accesses(write).all(|before| {
                 let is_read = self.0[before].is_read;
-                let rule =
-                    if is_read { VersionOrderRule::ReadThenWrite } else { VersionOrderRule::WriteThenWrite };
-                let all_visible = matches!(level, Level::CausalConvergent | Level::WritesFollowReads);
+                let rule = if is_read {
+                    VersionOrderRule::ReadThenWrite
+                } else {
+                    VersionOrderRule::WriteThenWrite
+                };
+                let all_visible =
+                    matches!(level, Level::CausalConvergent | Level::WritesFollowReads);
                 let mut earlier: Vec<usize> = match (is_read, all_visible) {
-                    (true, true) => (0..self.0.len()).filter(|&other| visible[before][other]).collect(),
+                    (true, true) => (0..self.0.len())
+                        .filter(|&other| visible[before][other])
+                        .collect(),
                     (true, false) => self.find_write(before).into_iter().collect(),
                     (false, _) => vec![before],
                 };
-                earlier.retain(|&other| level == Level::CausalConvergent || key(other) == key(write));
+                earlier
+                    .retain(|&other| level == Level::CausalConvergent || key(other) == key(write));
                 ignored == Some(rule)
-                    || earlier.into_iter().all(|other| other != write && place(other) < place(write))
+                    || earlier
+                        .into_iter()
+                        .all(|other| other != write && place(other) < place(write))
             })
         };
         (0..self.0.len()).all(|at| match self.0[at].is_read {
-            true => session.is_some_and(|session| self.0[at].session != session) || read_is_explained(at),
+            true => {
+                session.is_some_and(|session| self.0[at].session != session)
+                    || read_is_explained(at)
+            }
             false => write_is_in_order(at),
         })
     }
@@ -211,14 +268,20 @@ impl SmallRegisterHistory {
         let mut orders = vec![Vec::new()];
         for _ in self.list_writes() {
             let longer = |order: Vec<usize>| {
-                let left: Vec<usize> =
-                    self.list_writes().into_iter().filter(|w| !order.contains(w)).collect();
-                left.into_iter().map(move |write| [&order[..], &[write]].concat())
+                let left: Vec<usize> = self
+                    .list_writes()
+                    .into_iter()
+                    .filter(|w| !order.contains(w))
+                    .collect();
+                left.into_iter()
+                    .map(move |write| [&order[..], &[write]].concat())
             };
             orders = orders.into_iter().flat_map(longer).collect();
         }
         let has_legal_order = |session| {
-            orders.iter().any(|order| self.order_explains_reads(level, session, &visible, order, ignored))
+            orders
+                .iter()
+                .any(|order| self.order_explains_reads(level, session, &visible, order, ignored))
         };
         match level {
             Level::CausalConvergent => has_legal_order(None),
@@ -230,27 +293,47 @@ impl SmallRegisterHistory {
         let count = self.0.len();
         let mut causes = vec![vec![false; count]; count];
         for (at, of_this) in causes.iter_mut().enumerate() {
-            self.list_earlier_accesses(at).for_each(|before| of_this[before] = true);
-            let write = if self.0[at].is_read { self.find_write(at) } else { None };
+            self.list_earlier_accesses(at)
+                .for_each(|before| of_this[before] = true);
+            let write = if self.0[at].is_read {
+                self.find_write(at)
+            } else {
+                None
+            };
             write.into_iter().for_each(|write| of_this[write] = true);
         }
         for middle in 0..count {
             let of_middle = causes[middle].clone();
             for of_this in causes.iter_mut().filter(|of_this| of_this[middle]) {
-                of_this.iter_mut().zip(&of_middle).for_each(|(has, more)| *has |= more);
+                of_this
+                    .iter_mut()
+                    .zip(&of_middle)
+                    .for_each(|(has, more)| *has |= more);
             }
         }
         let relevant = |session: usize| {
-            let accesses = (0..count).filter(|&at| !self.0[at].is_read || self.0[at].session == session);
+            let accesses =
+                (0..count).filter(|&at| !self.0[at].is_read || self.0[at].session == session);
             accesses.collect::<Vec<_>>()
         };
         (0..count).all(|at| !causes[at][at])
-            && (0..MAX_SESSIONS).all(|session| self.has_legal_order(&causes, &relevant(session), [0; KEYS]))
+            && (0..MAX_SESSIONS)
+                .all(|session| self.has_legal_order(&causes, &relevant(session), [0; KEYS]))
     }
 
-    fn has_legal_order(&self, causes: &[Vec<bool>], left: &[usize], versions: [usize; KEYS]) -> bool {
+    fn has_legal_order(
+        &self,
+        causes: &[Vec<bool>],
+        left: &[usize],
+        versions: [usize; KEYS],
+    ) -> bool {
         let can_be_next = |&&at: &&usize| {
-            let GeneratedAccess { is_read, key, version, .. } = self.0[at];
+            let GeneratedAccess {
+                is_read,
+                key,
+                version,
+                ..
+            } = self.0[at];
             left.iter().all(|&other| !causes[at][other]) && (!is_read || versions[key] == version)
         };
         let rest_has_order = |&at: &usize| {
@@ -263,17 +346,26 @@ impl SmallRegisterHistory {
     }
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "quickcheck passes its arguments by value")]
+#[expect(
+    clippy::needless_pass_by_value,
+    reason = "quickcheck passes its arguments by value"
+)]
 fn session_verdicts_match_definitions(small: SmallRegisterHistory) -> bool {
     let violated = list_violated_levels(&small.format_history());
-    let is_valid = |level: Level| violated.split(' ').all(|name| name != abbreviate_level(level));
+    let is_valid = |level: Level| {
+        violated
+            .split(' ')
+            .all(|name| name != abbreviate_level(level))
+    };
     let convergent = small.satisfies_level(Level::CausalConvergent, None);
     let causal = small.satisfies_causal_memory();
-    let agrees_with_definitions = |level: Level| is_valid(level) == small.satisfies_level(level, None);
-    // A causal cycle counts as a violation of `writes-follow-reads`, but of no other session guarantee.
+    let agrees_with_definitions =
+        |level: Level| is_valid(level) == small.satisfies_level(level, None);
+    // A causal cycle counts as a violation of `writes-follow-reads`, but of no other session
+    // guarantee.
     let is_cyclic = !small.satisfies_level(Level::WritesFollowReads, None);
-    // The brute-force definitions of `monotonic-writes` and `writes-follow-reads` include monotonic reads.
-    // The comparison omits histories that violate monotonic reads.
+    // The brute-force definitions of `monotonic-writes` and `writes-follow-reads` include monotonic
+    // reads. The comparison omits histories that violate monotonic reads.
     let is_monotonic_without =
         |rule: VersionOrderRule| small.satisfies_level(Level::MonotonicReads, Some(rule));
     is_valid(Level::CausalConvergent) == convergent
@@ -288,7 +380,10 @@ fn session_verdicts_match_definitions(small: SmallRegisterHistory) -> bool {
 
 #[test]
 fn verdicts_ignore_the_timing_of_sessions() {
-    #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes its arguments by value")]
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "quickcheck passes its arguments by value"
+    )]
     fn verdict_ignores_timing(small: SmallRegisterHistory, last: usize) -> bool {
         let mut reordered = small.0.clone();
         match last % (MAX_SESSIONS + 1) {
@@ -298,18 +393,27 @@ fn verdicts_ignore_the_timing_of_sessions() {
         list_violated_levels(&small.format_history())
             == list_violated_levels(&SmallRegisterHistory(reordered).format_history())
     }
-    run_quickcheck_property(5_000, verdict_ignores_timing as fn(SmallRegisterHistory, usize) -> bool);
+    run_quickcheck_property(
+        5_000,
+        verdict_ignores_timing as fn(SmallRegisterHistory, usize) -> bool,
+    );
 }
 
 #[test]
 fn session_checks_match_the_definitions() {
-    run_quickcheck_property(2_000, session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool);
+    run_quickcheck_property(
+        2_000,
+        session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool,
+    );
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn session_checks_match_definitions_on_many_histories() {
-    run_quickcheck_property(200_000, session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool);
+    run_quickcheck_property(
+        200_000,
+        session_verdicts_match_definitions as fn(SmallRegisterHistory) -> bool,
+    );
 }
 
 /// Small random histories contain such chains about once in several million.
@@ -330,7 +434,11 @@ const CHAINS_OF_READS: [&str; 5] = [
 fn writes_follow_all_earlier_reads() {
     for text in CHAINS_OF_READS {
         let report = check_all_levels(&parse_history(text));
-        assert_eq!(report.level_result(Level::WritesFollowReads).verdict, Verdict::Invalid, "{text}");
+        assert_eq!(
+            report.level_result(Level::WritesFollowReads).verdict,
+            Verdict::Invalid,
+            "{text}"
+        );
     }
 }
 
@@ -352,15 +460,32 @@ fn variants_of_chains_match_the_definitions() {
     for text in CHAINS_OF_READS.iter().cycle().take(1_500) {
         let mut accesses = SmallRegisterHistory::parse(text).0;
         for _ in 0..=below(3) {
-            let write = accesses.iter().filter(|access| !access.is_read).nth(below(4)).unwrap();
-            let read = GeneratedAccess { session: below(MAX_SESSIONS), is_read: true, ..*write };
+            let write = accesses
+                .iter()
+                .filter(|access| !access.is_read)
+                .nth(below(4))
+                .unwrap();
+            let read = GeneratedAccess {
+                session: below(MAX_SESSIONS),
+                is_read: true,
+                ..*write
+            };
             let at = below(accesses.len());
             match accesses[at].is_read && below(2) == 0 {
-                true => accesses[at] = GeneratedAccess { session: accesses[at].session, ..read },
+                true => {
+                    accesses[at] = GeneratedAccess {
+                        session: accesses[at].session,
+                        ..read
+                    }
+                }
                 false => accesses.insert(at, read),
             }
         }
         let history = SmallRegisterHistory(accesses);
-        assert!(session_verdicts_match_definitions(history.clone()), "{}", history.format_history());
+        assert!(
+            session_verdicts_match_definitions(history.clone()),
+            "{}",
+            history.format_history()
+        );
     }
 }

@@ -8,7 +8,8 @@ use super::{create_register_specification, parse_history, run_quickcheck_propert
 use crate::base::{SimDuration, SimTime};
 use crate::check::tests::brute_force::{HistoryGenerator, SmallHistory};
 use crate::check::{
-    Budget, ModelName, NilReads, Specification, Staleness, StalenessBounds, Verdict, find_history_verdict,
+    Budget, ModelName, NilReads, Specification, Staleness, StalenessBounds, Verdict,
+    find_history_verdict,
 };
 use crate::history::{Completion, Function, History, Kind, Value};
 
@@ -29,18 +30,35 @@ struct TimedAccess {
 }
 
 fn list_timed_accesses(history: &History, specification: &Specification) -> Vec<TimedAccess> {
-    let moment = |index: usize| (history.events[index].time.unwrap_or_default().as_ns(), 1, index);
+    let moment = |index: usize| {
+        (
+            history.events[index].time.unwrap_or_default().as_ns(),
+            1,
+            index,
+        )
+    };
     let mut accesses = Vec::new();
     for (number, operation) in history.operations().unwrap().iter().enumerate() {
         let is_certain = operation.outcome == Completion::Ok;
         let invoked = moment(operation.invoked);
-        let returned = operation.returned.filter(|_| is_certain).map_or(END, moment);
+        let returned = operation
+            .returned
+            .filter(|_| is_certain)
+            .map_or(END, moment);
         let mut add = |is_read, value: &Value| {
             let value = value.clone();
-            accesses.push(TimedAccess { is_read, value, invoked, returned, is_certain, operation: number });
+            accesses.push(TimedAccess {
+                is_read,
+                value,
+                invoked,
+                returned,
+                is_certain,
+                operation: number,
+            });
         };
-        let has_result =
-            |value: &Value| is_certain && !(value.is_nil() && specification.nil_reads == NilReads::Unknown);
+        let has_result = |value: &Value| {
+            is_certain && !(value.is_nil() && specification.nil_reads == NilReads::Unknown)
+        };
         match (&operation.f, operation.input.as_pair()) {
             _ if operation.outcome == Completion::Fail => {}
             (Function::Read, _) if has_result(&operation.output) => add(true, &operation.output),
@@ -72,11 +90,20 @@ fn find_min_k_atomicity_exhaustively(
     }
     let first_return = left.iter().map(|access| access.returned).min()?;
     let mut best = limit;
-    for (place, access) in left.iter().enumerate().filter(|(_, access)| access.invoked < first_return) {
+    for (place, access) in left
+        .iter()
+        .enumerate()
+        .filter(|(_, access)| access.invoked < first_return)
+    {
         let rest = [&left[..place], &left[place + 1..]].concat();
         let found = if access.is_read {
-            let age = written.iter().rev().position(|value| *value == access.value);
-            age.and_then(|age| find_min_k_atomicity_exhaustively(&rest, written, k.max(age + 1), best))
+            let age = written
+                .iter()
+                .rev()
+                .position(|value| *value == access.value);
+            age.and_then(|age| {
+                find_min_k_atomicity_exhaustively(&rest, written, k.max(age + 1), best)
+            })
         } else {
             find_min_k_atomicity_exhaustively(
                 &rest,
@@ -90,7 +117,8 @@ fn find_min_k_atomicity_exhaustively(
     (best < limit).then_some(best)
 }
 
-/// Moves the start of a read back by `delta`. The read then starts before other events with the same time.
+/// Moves the start of a read back by `delta`. The read then starts before other events with the
+/// same time.
 fn shift_invocation(access: &TimedAccess, delta: u64) -> EventSortKey {
     match access.is_read && delta > 0 {
         true => (access.invoked.0.saturating_sub(delta), 0, 0),
@@ -99,57 +127,86 @@ fn shift_invocation(access: &TimedAccess, delta: u64) -> EventSortKey {
 }
 
 fn find_min_time_shift(accesses: &[TimedAccess], is_atomic: impl Fn(u64) -> bool) -> Option<u64> {
-    let last = accesses.iter().map(|access| access.invoked.0).max().unwrap_or(0);
+    let last = accesses
+        .iter()
+        .map(|access| access.invoked.0)
+        .max()
+        .unwrap_or(0);
     (0..=last + 1).find(|&delta| is_atomic(delta))
 }
 
 fn find_min_delta_atomicity_exhaustively(accesses: &[TimedAccess], initial: &Value) -> Option<u64> {
     find_min_time_shift(accesses, |delta| {
-        let moved =
-            |access: &TimedAccess| TimedAccess { invoked: shift_invocation(access, delta), ..access.clone() };
+        let moved = |access: &TimedAccess| TimedAccess {
+            invoked: shift_invocation(access, delta),
+            ..access.clone()
+        };
         let moved: Vec<TimedAccess> = accesses.iter().map(moved).collect();
         find_min_k_atomicity_exhaustively(&moved, std::slice::from_ref(initial), 1, 2).is_some()
     })
 }
 
-/// Value `a` must precede value `b` if an access to `a` ends before an access to `b` starts. Two values
-/// conflict if each must precede the other.
+/// Value `a` must precede value `b` if an access to `a` ends before an access to `b` starts. Two
+/// values conflict if each must precede the other.
 fn find_staleness_time_bound(accesses: &[TimedAccess], initial: &Value) -> Option<u64> {
-    let mut values: Vec<&Value> = accesses.iter().map(|access| &access.value).chain([initial]).collect();
+    let mut values: Vec<&Value> = accesses
+        .iter()
+        .map(|access| &access.value)
+        .chain([initial])
+        .collect();
     values.sort_unstable();
     values.dedup();
     // Returns the earliest end and the latest start of all accesses to the value.
     let cluster = |value: &Value, delta: u64| {
         let of_value = || accesses.iter().filter(|access| access.value == *value);
-        let returned = of_value().filter(|access| access.is_certain).map(|access| access.returned);
+        let returned = of_value()
+            .filter(|access| access.is_certain)
+            .map(|access| access.returned);
         let initial = (value == initial).then_some(BEGINNING);
-        let last_invocation = of_value().map(|access| shift_invocation(access, delta)).max();
-        (returned.chain(initial).min().unwrap_or(END), last_invocation.unwrap_or_default())
+        let last_invocation = of_value()
+            .map(|access| shift_invocation(access, delta))
+            .max();
+        (
+            returned.chain(initial).min().unwrap_or(END),
+            last_invocation.unwrap_or_default(),
+        )
     };
     find_min_time_shift(accesses, |delta| {
         let clusters: Vec<_> = values.iter().map(|value| cluster(value, delta)).collect();
-        (0..clusters.len())
-            .all(|i| (0..i).all(|j| clusters[i].0 >= clusters[j].1 || clusters[j].0 >= clusters[i].1))
+        (0..clusters.len()).all(|i| {
+            (0..i).all(|j| clusters[i].0 >= clusters[j].1 || clusters[j].0 >= clusters[i].1)
+        })
     })
 }
 
-/// For each read, the list contains the staleness in versions, the staleness in time, and the operation.
+/// For each read, the list contains the staleness in versions, the staleness in time, and the
+/// operation.
 fn measure_staleness_by_definition(
     accesses: &[TimedAccess],
     initial: &Value,
 ) -> (Vec<(u64, u64, usize)>, u64) {
     let written = |value: &Value| {
-        let write = accesses.iter().find(|access| !access.is_read && access.value == *value);
-        write.map(|write| write.invoked).or((value == initial).then_some(BEGINNING))
+        let write = accesses
+            .iter()
+            .find(|access| !access.is_read && access.value == *value);
+        write
+            .map(|write| write.invoked)
+            .or((value == initial).then_some(BEGINNING))
     };
     let is_possible = |access: &&TimedAccess| {
         !access.is_read || written(&access.value).is_some_and(|written| written <= access.returned)
     };
     let possible: Vec<&TimedAccess> = accesses.iter().filter(is_possible).collect();
     let confirmed = |value: &Value| {
-        let of_value = possible.iter().filter(|access| access.value == *value && access.is_certain);
+        let of_value = possible
+            .iter()
+            .filter(|access| access.value == *value && access.is_certain);
         let returned = of_value.map(|access| access.returned).min();
-        if value == initial { BEGINNING } else { returned.unwrap_or(END) }
+        if value == initial {
+            BEGINNING
+        } else {
+            returned.unwrap_or(END)
+        }
     };
     let reads = possible.iter().filter(|access| access.is_read).map(|read| {
         let since = confirmed(&read.value);
@@ -157,7 +214,10 @@ fn measure_staleness_by_definition(
             !write.is_read && write.invoked > since && confirmed(&write.value) < read.invoked
         });
         let missed: Vec<u64> = missed.map(|write| confirmed(&write.value).0).collect();
-        let time = missed.iter().min().map_or(0, |first| read.invoked.0 - first);
+        let time = missed
+            .iter()
+            .min()
+            .map_or(0, |first| read.invoked.0 - first);
         (missed.len() as u64, time, read.operation)
     });
     (reads.collect(), (accesses.len() - possible.len()) as u64)
@@ -169,9 +229,20 @@ struct TimedHistory<const OPERATIONS: u64>(SmallHistory);
 impl<const OPERATIONS: u64> Arbitrary for TimedHistory<OPERATIONS> {
     fn arbitrary(g: &mut Gen) -> Self {
         let noise = 2 + u64::arbitrary(g) % 6;
-        let model = *g.choose(&[ModelName::Register, ModelName::Register, ModelName::CasRegister]).unwrap();
-        let mut small =
-            HistoryGenerator { model, operations: OPERATIONS, unique: true, noise }.generate_history(g);
+        let model = *g
+            .choose(&[
+                ModelName::Register,
+                ModelName::Register,
+                ModelName::CasRegister,
+            ])
+            .unwrap();
+        let mut small = HistoryGenerator {
+            model,
+            operations: OPERATIONS,
+            unique: true,
+            noise,
+        }
+        .generate_history(g);
         // With probability `1 / stale`, a read returns one of the four newest values.
         let stale = [1, 3, u64::MAX][usize::arbitrary(g) % 3];
         let (mut now, mut written) = (0, vec![small.specification.initial.clone()]);
@@ -197,23 +268,35 @@ fn measure_staleness(small: &SmallHistory) -> Staleness {
     Staleness::of(&small.history, &operations, &small.specification).unwrap()
 }
 
-fn matches_expected_staleness(found: &Staleness, reads: &[(u64, u64, usize)], impossible: u64) -> bool {
+fn matches_expected_staleness(
+    found: &Staleness,
+    reads: &[(u64, u64, usize)],
+    impossible: u64,
+) -> bool {
     let with = |versions: u64| reads.iter().filter(|read| read.0 == versions).count() as u64;
     let max = reads.iter().map(|read| read.0).max().unwrap_or(0);
-    let counts = (0..=max).map(|versions| (versions, with(versions))).filter(|&(_, reads)| reads > 0);
+    let counts = (0..=max)
+        .map(|versions| (versions, with(versions)))
+        .filter(|&(_, reads)| reads > 0);
     let mut times: Vec<u64> = reads.iter().map(|read| read.1).collect();
     times.sort_unstable();
-    let quantile = |percent: usize| SimDuration::from_ns(times[(times.len() * percent).div_ceil(100) - 1]);
+    let quantile =
+        |percent: usize| SimDuration::from_ns(times[(times.len() * percent).div_ceil(100) - 1]);
     let stale = reads.iter().filter(|read| read.0 > 0);
     let worst = stale.max_by_key(|read| (read.0, read.1, usize::MAX - read.2));
-    let worst =
-        worst.map(|&(versions, time, operation)| (operation, versions, Some(SimDuration::from_ns(time))));
+    let worst = worst.map(|&(versions, time, operation)| {
+        (operation, versions, Some(SimDuration::from_ns(time)))
+    });
     let quantiles = found.time_behind.unwrap();
     found.reads == reads.len() as u64
         && found.stale == found.reads - with(0)
         && found.versions_behind == counts.collect::<Vec<_>>()
         && found.impossible == impossible
-        && found.worst.as_ref().map(|worst| (worst.operation, worst.versions, worst.time)) == worst
+        && found
+            .worst
+            .as_ref()
+            .map(|worst| (worst.operation, worst.versions, worst.time))
+            == worst
         && (reads.is_empty()
             || [quantiles.p50, quantiles.p90, quantiles.p99, quantiles.max]
                 == [quantile(50), quantile(90), quantile(99), quantile(100)])
@@ -222,12 +305,20 @@ fn matches_expected_staleness(found: &Staleness, reads: &[(u64, u64, usize)], im
 fn compare_staleness_with_brute_force(cases: u64) {
     thread_local!(static SEEN: Cell<[u64; 4]> = const { Cell::new([0; 4]) });
     fn staleness_matches_brute_force(TimedHistory(small): TimedHistory<7>) -> bool {
-        let SmallHistory { specification, history } = &small;
+        let SmallHistory {
+            specification,
+            history,
+        } = &small;
         let found = measure_staleness(&small);
         let accesses = list_timed_accesses(history, specification);
         let initial = &specification.initial;
-        let k = find_min_k_atomicity_exhaustively(&accesses, std::slice::from_ref(initial), 1, usize::MAX)
-            .map(|k| k as u64);
+        let k = find_min_k_atomicity_exhaustively(
+            &accesses,
+            std::slice::from_ref(initial),
+            1,
+            usize::MAX,
+        )
+        .map(|k| k as u64);
         let mut seen = SEEN.get();
         seen[match (k, found.k) {
             (Some(1), _) => 0,
@@ -237,7 +328,9 @@ fn compare_staleness_with_brute_force(cases: u64) {
         }] += 1;
         SEEN.set(seen);
         let has_cas = history.events.iter().any(|event| event.f == Function::Cas);
-        let case = specification.case(history, history.operations().unwrap()).unwrap();
+        let case = specification
+            .case(history, history.operations().unwrap())
+            .unwrap();
         let verdict = find_history_verdict(&case, &mut Budget::UNLIMITED.clone()).verdict;
         let (reads, impossible) = measure_staleness_by_definition(&accesses, initial);
         matches_expected_staleness(&found, &reads, impossible)
@@ -252,10 +345,16 @@ fn compare_staleness_with_brute_force(cases: u64) {
             }
             && (has_cas || (verdict == Verdict::Valid) == (k == Some(1)))
     }
-    run_quickcheck_property(cases, staleness_matches_brute_force as fn(TimedHistory<7>) -> bool);
+    run_quickcheck_property(
+        cases,
+        staleness_matches_brute_force as fn(TimedHistory<7>) -> bool,
+    );
     let [atomic, exact, bounds, none] = SEEN.get();
     let seen = format!("{atomic} atomic, {exact} exact, {bounds} with bounds, {none} impossible");
-    assert!(atomic > cases / 10 && exact > cases / 20 && bounds < exact && none > cases / 50, "{seen}");
+    assert!(
+        atomic > cases / 10 && exact > cases / 20 && bounds < exact && none > cases / 50,
+        "{seen}"
+    );
 }
 
 #[test]
@@ -273,10 +372,14 @@ fn staleness_agrees_with_brute_force_on_many_histories() {
 fn staleness_agrees_with_the_definitions() {
     thread_local!(static SEEN: Cell<[u64; 3]> = const { Cell::new([0; 3]) });
     fn min_staleness_matches_brute_force(TimedHistory(small): TimedHistory<40>) -> bool {
-        let SmallHistory { specification, history } = &small;
+        let SmallHistory {
+            specification,
+            history,
+        } = &small;
         let found = measure_staleness(&small);
         let accesses = list_timed_accesses(history, specification);
-        let (reads, impossible) = measure_staleness_by_definition(&accesses, &specification.initial);
+        let (reads, impossible) =
+            measure_staleness_by_definition(&accesses, &specification.initial);
         let mut seen = SEEN.get();
         let delta = found.delta.map(SimDuration::as_ns);
         let max_behind = reads.iter().map(|read| read.1).max().unwrap_or(0);
@@ -284,11 +387,18 @@ fn staleness_agrees_with_the_definitions() {
         SEEN.set(seen);
         matches_expected_staleness(&found, &reads, impossible)
             && found.k.is_none_or(|k| k.least <= k.most)
-            && (delta.is_none() || delta == find_staleness_time_bound(&accesses, &specification.initial))
+            && (delta.is_none()
+                || delta == find_staleness_time_bound(&accesses, &specification.initial))
     }
-    run_quickcheck_property(2_000, min_staleness_matches_brute_force as fn(TimedHistory<40>) -> bool);
+    run_quickcheck_property(
+        2_000,
+        min_staleness_matches_brute_force as fn(TimedHistory<40>) -> bool,
+    );
     let [_, up_to, larger] = SEEN.get();
-    assert!(up_to > 300 && larger > 15, "{up_to} up to the time behind, {larger} larger");
+    assert!(
+        up_to > 300 && larger > 15,
+        "{up_to} up to the time behind, {larger} larger"
+    );
 }
 
 fn parse_and_measure_staleness(text: &str) -> Staleness {
@@ -303,33 +413,53 @@ fn stalest_read_is_explained() {
     let found = parse_and_measure_staleness(
         "0: wx1@1-2 wx2@3-4 wx3@10-12 | 1: rx1@14-15 rx2@16-17 rx3@18-19 | 2: rx1@20-21",
     );
-    assert_eq!((found.reads, found.stale, found.versions_behind), (4, 3, vec![(0, 1), (1, 1), (2, 2)]));
+    assert_eq!(
+        (found.reads, found.stale, found.versions_behind),
+        (4, 3, vec![(0, 1), (1, 1), (2, 2)])
+    );
     let times = found.time_behind.unwrap();
-    assert_eq!([times.p50, times.p90, times.max].map(SimDuration::as_ns), [4, 16, 16]);
-    assert_eq!((found.k.unwrap().to_string(), found.delta.unwrap().as_ns()), ("3".to_owned(), 16));
+    assert_eq!(
+        [times.p50, times.p90, times.max].map(SimDuration::as_ns),
+        [4, 16, 16]
+    );
+    assert_eq!(
+        (found.k.unwrap().to_string(), found.delta.unwrap().as_ns()),
+        ("3".to_owned(), 16)
+    );
     let worst = found.worst.unwrap();
     assert_eq!((worst.operation, worst.overwritten_by), (6, 1));
     assert_eq!(
         worst.story,
-        "read 1 on key \"x\" by process 2, invoked in line 13, is 2 versions and 16ns behind: write 2 on key \
-         \"x\" by process 0, invoked in line 3, had overwritten it by line 4"
+        "read 1 on key \"x\" by process 2, invoked in line 13, is 2 versions and 16ns behind: \
+         write 2 on key \"x\" by process 0, invoked in line 3, had overwritten it by line 4"
     );
 }
 
 #[test]
 fn initial_version_precedes_all_writes() {
-    let found = parse_and_measure_staleness("0: wx1@1-3 rxnil@4-6 wx3@7-8 | 1: wx2@2-5 | 2: rx1@9-10");
-    assert_eq!((found.versions_behind, found.k), (vec![(1, 2)], Some(StalenessBounds { least: 2, most: 3 })));
+    let found =
+        parse_and_measure_staleness("0: wx1@1-3 rxnil@4-6 wx3@7-8 | 1: wx2@2-5 | 2: rx1@9-10");
+    assert_eq!(
+        (found.versions_behind, found.k),
+        (vec![(1, 2)], Some(StalenessBounds { least: 2, most: 3 }))
+    );
 }
 
 #[test]
 fn staleness_includes_all_keys() {
-    let text = "0: wx1@1-2 wx2@3-4 rx1@5-6 | 1: wy1@1-2 wy2@3-4 wy3@5-6 ry1@9-10 | 2: rx2@11-12 ry3@12-13";
+    let text =
+        "0: wx1@1-2 wx2@3-4 rx1@5-6 | 1: wy1@1-2 wy2@3-4 wy3@5-6 ry1@9-10 | 2: rx2@11-12 ry3@12-13";
     let found = parse_and_measure_staleness(text);
-    assert_eq!((found.reads, found.versions_behind), (4, vec![(0, 2), (1, 1), (2, 1)]));
+    assert_eq!(
+        (found.reads, found.versions_behind),
+        (4, vec![(0, 2), (1, 1), (2, 1)])
+    );
     assert_eq!(
         (found.k, found.delta),
-        (Some(StalenessBounds { least: 3, most: 3 }), Some(SimDuration::from_ns(5)))
+        (
+            Some(StalenessBounds { least: 3, most: 3 }),
+            Some(SimDuration::from_ns(5))
+        )
     );
 }
 
@@ -339,9 +469,16 @@ fn staleness_in_versions_needs_no_event_times() {
         specification: create_register_specification(),
         history: parse_history("0: wx1 wx2 rx1"),
     };
-    small.history.events.iter_mut().for_each(|event| event.time = None);
+    small
+        .history
+        .events
+        .iter_mut()
+        .for_each(|event| event.time = None);
     let found = measure_staleness(&small);
-    assert_eq!((found.stale, found.time_behind, found.delta), (1, None, None));
+    assert_eq!(
+        (found.stale, found.time_behind, found.delta),
+        (1, None, None)
+    );
     assert_eq!(found.k.unwrap(), StalenessBounds { least: 2, most: 2 });
     assert_eq!(found.note.unwrap(), "the event in line 1 has no time");
     assert!(found.worst.unwrap().story.contains("is 1 version behind"));
@@ -349,21 +486,37 @@ fn staleness_in_versions_needs_no_event_times() {
         event.time = Some(SimTime::from_ns(time));
     }
     let note = measure_staleness(&small).note.unwrap();
-    assert_eq!(note, "the times go backwards in line 5: --by-time sorts the events");
+    assert_eq!(
+        note,
+        "the times go backwards in line 5: --by-time sorts the events"
+    );
 }
 
 #[test]
 fn staleness_bounds_are_printed_as_a_range() {
-    assert_eq!(StalenessBounds { least: 2, most: 4 }.to_string(), "between 2 and 4");
+    assert_eq!(
+        StalenessBounds { least: 2, most: 4 }.to_string(),
+        "between 2 and 4"
+    );
 }
 
 #[test]
 fn histories_without_reads_are_not_stale() {
-    let empty = Staleness::of(&History::new(Vec::new()), &[], &Specification::new(ModelName::Kv, Value::Nil));
+    let empty = Staleness::of(
+        &History::new(Vec::new()),
+        &[],
+        &Specification::new(ModelName::Kv, Value::Nil),
+    );
     let empty = empty.unwrap();
-    assert_eq!((empty.reads, empty.stale, empty.versions_behind, empty.worst), (0, 0, vec![], None));
+    assert_eq!(
+        (empty.reads, empty.stale, empty.versions_behind, empty.worst),
+        (0, 0, vec![], None)
+    );
     let written = parse_and_measure_staleness("0: wx1 wx2");
     let k = Some(StalenessBounds { least: 1, most: 1 });
-    assert_eq!((written.reads, written.k, written.delta), (0, k, Some(SimDuration::ZERO)));
+    assert_eq!(
+        (written.reads, written.k, written.delta),
+        (0, k, Some(SimDuration::ZERO))
+    );
     assert_eq!(written.time_behind.unwrap().max, SimDuration::ZERO);
 }

@@ -1,7 +1,8 @@
 //! Checks the masters and the committed versions of SC.
 //!
-//! `revive` accepts the loss of the commits that a dead partition had. Such a record may return to any earlier
-//! version until it commits again. All other records, and all later commits, remain checked.
+//! `revive` accepts the loss of the commits that a dead partition had. Such a record may return to
+//! any earlier version until it commits again. All other records, and all later commits, remain
+//! checked.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ use crate::base::{HashTable, NodeId, SimTime};
 use crate::monitor::{Evidence, ObservationId, Observations};
 
 pub(super) struct Commits {
-    /// The key contains the partition, its number of revivals, and the regime. Lost disks can reset regimes.
+    /// The key contains the partition, its number of revivals, and the regime. Lost disks can reset
+    /// regimes.
     masters: HashTable<(PartitionId, u32, u32), NodeId>,
     revivals: HashTable<PartitionId, u32>,
     /// The latest committed version of each key.
@@ -41,20 +43,43 @@ struct RevivedRecord {
 impl Commits {
     pub(super) fn new(rollbacks: Rollbacks) -> Self {
         let (masters, revivals, revived) = (HashTable::new(), HashTable::new(), HashTable::new());
-        Commits { masters, revivals, committed: BTreeMap::new(), revived, rollbacks }
+        Commits {
+            masters,
+            revivals,
+            committed: BTreeMap::new(),
+            revived,
+            rollbacks,
+        }
     }
 
-    /// The partition has been dead since `dead_since`. A node with an old view can revive it much later.
+    /// The partition has been dead since `dead_since`. A node with an old view can revive it much
+    /// later.
     pub(super) fn revive(&mut self, partition: PartitionId, dead_since: SimTime) {
         *self.revivals.get_or_insert_with(partition, || 0) += 1;
         let range = (partition, 0)..=(partition, u32::MAX);
-        let lost = self.committed.range(range).filter(|(_, commit)| commit.at <= dead_since);
-        for (key, value) in lost.map(|(&(_, key), commit)| (key, commit.value)).collect::<Vec<_>>() {
+        let lost = self
+            .committed
+            .range(range)
+            .filter(|(_, commit)| commit.at <= dead_since);
+        for (key, value) in lost
+            .map(|(&(_, key), commit)| (key, commit.value))
+            .collect::<Vec<_>>()
+        {
             self.committed.remove(&(partition, key));
-            // After an earlier revival, a re-replication can commit an old value that no client has read yet.
-            let unread = self.revived.get(&key).filter(|revived| !revived.written.contains(&value));
+            // After an earlier revival, a re-replication can commit an old value that no client has
+            // read yet.
+            let unread = self
+                .revived
+                .get(&key)
+                .filter(|revived| !revived.written.contains(&value));
             let value = unread.map_or(Some(value), |revived| revived.value);
-            self.revived.insert(key, RevivedRecord { value, written: Vec::new() });
+            self.revived.insert(
+                key,
+                RevivedRecord {
+                    value,
+                    written: Vec::new(),
+                },
+            );
         }
     }
 
@@ -72,18 +97,23 @@ impl Commits {
         earlier: &Observations<Event>,
     ) -> Check {
         let revivals = self.revivals.get(&partition).copied().unwrap_or(0);
-        let first = *self.masters.get_or_insert_with((partition, revivals, regime), || node);
+        let first = *self
+            .masters
+            .get_or_insert_with((partition, revivals, regime), || node);
         if first == node {
             return Ok(());
         }
 
-        let message =
-            format!("{first} and {node} are both masters of partition {partition:?} in regime {regime}");
+        let message = format!(
+            "{first} and {node} are both masters of partition {partition:?} in regime {regime}"
+        );
         let other = earlier.find_first(|master, event| {
             master == first
                 && matches!(*event, Event::Master { partition: p, regime: r } if (p, r) == (partition, regime))
         });
-        Err(Evidence::new("two-masters", message).with_nodes([first, node]).with_clash(other))
+        Err(Evidence::new("two-masters", message)
+            .with_nodes([first, node])
+            .with_clash(other))
     }
 
     /// The acknowledgements of an old regime can arrive after a commit of a later regime.
@@ -94,9 +124,16 @@ impl Commits {
         commit: Commit,
         earlier: &Observations<Event>,
     ) -> Check {
-        let latest = self.committed.entry((PartitionId::of_key(key), key)).or_insert(commit);
+        let latest = self
+            .committed
+            .entry((PartitionId::of_key(key), key))
+            .or_insert(commit);
         let known = *latest;
-        let (older, newer) = if commit.order() > known.order() { (known, commit) } else { (commit, known) };
+        let (older, newer) = if commit.order() > known.order() {
+            (known, commit)
+        } else {
+            (commit, known)
+        };
         *latest = newer;
         if newer.generation > older.generation
             || (newer.generation, newer.value) == (older.generation, older.value)
@@ -104,8 +141,11 @@ impl Commits {
             return Ok(());
         }
 
-        let message =
-            format!("{} conflicts with the committed {} of key {key}", commit.describe(), known.describe());
+        let message = format!(
+            "{} conflicts with the committed {} of key {key}",
+            commit.describe(),
+            known.describe()
+        );
         Err(Evidence::new("conflicting-commit", message)
             .with_nodes([node])
             .with_clash(known.find_report(key, earlier)))
@@ -120,8 +160,12 @@ impl Commits {
         earlier: &Observations<Event>,
     ) -> Check {
         for (&(_, key), commit) in self.committed.range((partition, 0)..=(partition, u32::MAX)) {
-            let stored = records.binary_search_by_key(&key, |(key, _)| *key).ok().map(|at| records[at].1);
-            let has_commit = stored.is_some_and(|one| (one.regime, one.generation) >= commit.order());
+            let stored = records
+                .binary_search_by_key(&key, |(key, _)| *key)
+                .ok()
+                .map(|at| records[at].1);
+            let has_commit =
+                stored.is_some_and(|one| (one.regime, one.generation) >= commit.order());
             if !has_commit && commit.regime < regime + REGIME_STEP {
                 let message = format!(
                     "{node} is a full replica without the committed {} of key {key}",
@@ -141,7 +185,10 @@ impl Commits {
         record: Option<Record>,
         earlier: &Observations<Event>,
     ) -> Check {
-        let commit = self.committed.get(&(PartitionId::of_key(key), key)).map(|commit| commit.order());
+        let commit = self
+            .committed
+            .get(&(PartitionId::of_key(key), key))
+            .map(|commit| commit.order());
         let read = record.map(|record| (record.regime, record.generation));
         if let Some(revived) = self.revived.get_mut(&key).filter(|_| read >= commit) {
             let value = record.map(|record| record.value);
@@ -154,11 +201,25 @@ impl Commits {
             }
             self.revived.remove(&key);
         }
-        let Some(Record { regime, generation, value, .. }) = record.filter(|_| read > commit) else {
+        let Some(Record {
+            regime,
+            generation,
+            value,
+            ..
+        }) = record.filter(|_| read > commit)
+        else {
             return Ok(());
         };
-        let version = Commit { regime, generation, value, at: SimTime::ZERO };
-        let message = format!("{node} reads the uncommitted {} of key {key}", version.describe());
+        let version = Commit {
+            regime,
+            generation,
+            value,
+            at: SimTime::ZERO,
+        };
+        let message = format!(
+            "{node} reads the uncommitted {} of key {key}",
+            version.describe()
+        );
         Err(Evidence::new("uncommitted-read", message)
             .with_nodes([node])
             .with_clash(find_stored_record(earlier, node, key)))
@@ -172,16 +233,22 @@ impl Commit {
 
     fn find_report(self, key: u32, earlier: &Observations<Event>) -> Option<ObservationId> {
         earlier.find_first(|_, event| match *event {
-            Event::Committed { key: own, regime, generation, .. } => {
-                own == key && (regime, generation) == self.order()
-            }
+            Event::Committed {
+                key: own,
+                regime,
+                generation,
+                ..
+            } => own == key && (regime, generation) == self.order(),
             _ => false,
         })
     }
 
     fn describe(self) -> String {
         let kind = if self.value < 0 { "tombstone" } else { "value" };
-        format!("{kind} {} (regime {}, generation {})", self.value, self.regime, self.generation)
+        format!(
+            "{kind} {} (regime {}, generation {})",
+            self.value, self.regime, self.generation
+        )
     }
 }
 
@@ -190,7 +257,12 @@ mod tests {
     use super::*;
 
     fn create_commit(regime: u32, generation: u32, value: i64, at: u64) -> Commit {
-        Commit { regime, generation, value, at: SimTime::from_ns(at) }
+        Commit {
+            regime,
+            generation,
+            value,
+            at: SimTime::from_ns(at),
+        }
     }
 
     fn check_commit(commits: &mut Commits, key: u32, commit: Commit) -> Check {
@@ -201,16 +273,25 @@ mod tests {
     fn revive_excuses_only_earlier_commits_of_its_partition() {
         let mut commits = Commits::new(Rollbacks::default());
         let read = |commits: &mut Commits, key| {
-            assert_eq!(commits.check_read(NodeId(0), key, None, &Observations::default()), Ok(()));
+            assert_eq!(
+                commits.check_read(NodeId(0), key, None, &Observations::default()),
+                Ok(())
+            );
             commits.rollbacks.count()
         };
         for key in [0, 1] {
-            assert_eq!(check_commit(&mut commits, key, create_commit(2, 5, 50, 1)), Ok(()));
+            assert_eq!(
+                check_commit(&mut commits, key, create_commit(2, 5, 50, 1)),
+                Ok(())
+            );
         }
         commits.revive(PartitionId::of_key(0), SimTime::from_ns(2));
         assert_eq!([1, 0, 0].map(|key| read(&mut commits, key)), [0, 1, 1]);
         assert!(check_commit(&mut commits, 1, create_commit(4, 1, 60, 3)).is_err());
-        assert_eq!(check_commit(&mut commits, 0, create_commit(4, 1, 60, 3)), Ok(()));
+        assert_eq!(
+            check_commit(&mut commits, 0, create_commit(4, 1, 60, 3)),
+            Ok(())
+        );
 
         commits.revive(PartitionId::of_key(0), SimTime::from_ns(2));
         assert_eq!(read(&mut commits, 0), 1);
@@ -224,9 +305,17 @@ mod tests {
             assert_eq!(check_commit(&mut commits, 0, commit), Ok(()));
             commits.revive(PartitionId::of_key(0), commit.at);
         }
-        let record =
-            Record { value: 10, regime: 4, generation: 1, updated: SimTime::ZERO, is_replicated: true };
-        assert_eq!(commits.check_read(NodeId(0), 0, Some(record), &Observations::default()), Ok(()));
+        let record = Record {
+            value: 10,
+            regime: 4,
+            generation: 1,
+            updated: SimTime::ZERO,
+            is_replicated: true,
+        };
+        assert_eq!(
+            commits.check_read(NodeId(0), 0, Some(record), &Observations::default()),
+            Ok(())
+        );
         assert_eq!(commits.rollbacks.count(), 1);
     }
 }

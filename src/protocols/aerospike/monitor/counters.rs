@@ -25,14 +25,21 @@ pub(super) struct Counters {
 
 impl Counters {
     pub(super) fn new(layout: &Layout) -> Self {
-        Counters { min_cluster_size: layout.roster.len().into(), ..Counters::default() }
+        Counters {
+            min_cluster_size: layout.roster.len().into(),
+            ..Counters::default()
+        }
     }
 
     pub(super) fn count(&mut self, at: SimTime, view: &NodeView, layout: &Layout, event: &Event) {
         self.latest_event = at;
         match *event {
             Event::RoundTimedOut { .. } => self.rounds_timed_out += 1,
-            Event::Rebalanced { members, ref unavailable, .. } => {
+            Event::Rebalanced {
+                members,
+                ref unavailable,
+                ..
+            } => {
                 self.min_cluster_size = self.min_cluster_size.min(members.len().into());
                 if members.len() * 2 >= layout.roster.len() {
                     self.max_unavailable = self.max_unavailable.max(unavailable.len() as u64);
@@ -41,8 +48,14 @@ impl Counters {
                     self.max_dead = self.max_dead.max(unavailable.len() as u64);
                 }
             }
-            Event::Migrated { records, is_delta, .. } => {
-                *(if is_delta { &mut self.delta_migrations } else { &mut self.fill_migrations }) += 1;
+            Event::Migrated {
+                records, is_delta, ..
+            } => {
+                *(if is_delta {
+                    &mut self.delta_migrations
+                } else {
+                    &mut self.fill_migrations
+                }) += 1;
                 self.records_migrated += records as u64;
                 self.max_migration_time = self.max_migration_time.max(at.since(view.cluster_start));
             }
@@ -61,7 +74,9 @@ impl Counters {
     /// An unfinished migration counts with its duration until the latest observation of the run.
     pub(super) fn list(&self, nodes: &[NodeView]) -> [(&'static str, u64); 15] {
         let unfinished = nodes.iter().filter(|view| view.emigrations > 0);
-        let durations = unfinished.clone().map(|view| self.latest_event.since(view.cluster_start));
+        let durations = unfinished
+            .clone()
+            .map(|view| self.latest_event.since(view.cluster_start));
         let max_migration_time = durations.fold(self.max_migration_time, SimDuration::max);
         [
             ("paxos_rounds_timed_out", self.rounds_timed_out),
@@ -70,7 +85,10 @@ impl Counters {
             ("max_dead_partitions", self.max_dead),
             ("fill_migrations", self.fill_migrations),
             ("delta_migrations", self.delta_migrations),
-            ("migrations_unfinished", unfinished.map(|view| u64::from(view.emigrations)).sum()),
+            (
+                "migrations_unfinished",
+                unfinished.map(|view| u64::from(view.emigrations)).sum(),
+            ),
             ("records_migrated", self.records_migrated),
             ("max_migration_ms", max_migration_time.as_ns() / 1_000_000),
             ("duplicate_resolutions", self.duplicate_resolutions),

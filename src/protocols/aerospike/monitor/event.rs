@@ -19,7 +19,8 @@ pub(in super::super) enum Event {
     RoundTimedOut {
         members: NodeSet,
     },
-    /// `previous` is set if all members come from the same cluster. The node must send `emigrations` partitions.
+    /// `previous` is set if all members come from the same cluster. The node must send
+    /// `emigrations` partitions.
     Rebalanced {
         cluster: ClusterKey,
         previous: Option<ClusterKey>,
@@ -44,7 +45,8 @@ pub(in super::super) enum Event {
         partition: PartitionId,
         keys: Vec<u32>,
     },
-    /// In AP, a restarted node has data of these partitions. The crash may have discarded a `Dropped`.
+    /// In AP, a restarted node has data of these partitions. The crash may have discarded a
+    /// `Dropped`.
     Recovered {
         partitions: Vec<PartitionId>,
     },
@@ -109,7 +111,20 @@ pub(in super::super) enum Event {
 }
 
 impl Event {
-    pub(in super::super) fn committed(key: u32, Record { regime, generation, value, .. }: Record) -> Self {
-        Event::Committed { key, regime, generation, value }
+    pub(in super::super) fn committed(
+        key: u32,
+        Record {
+            regime,
+            generation,
+            value,
+            ..
+        }: Record,
+    ) -> Self {
+        Event::Committed {
+            key,
+            regime,
+            generation,
+            value,
+        }
     }
 }

@@ -1,8 +1,9 @@
 //! Separates the losses that AP has by design from all other losses.
 //!
-//! The holders of a write are the replicas that have acknowledged it, and the nodes to which it has migrated. A
-//! holder is released when it drops the partition or loses data. If a cluster contains a holder, transactions
-//! must find the write, or a version that wins the conflict with it. So AP may lose a write only in these ways:
+//! The holders of a write are the replicas that have acknowledged it, and the nodes to which it has
+//! migrated. A holder is released when it drops the partition or loses data. If a cluster contains
+//! a holder, transactions must find the write, or a version that wins the conflict with it. So AP
+//! may lose a write only in these ways:
 //!
 //! - Another version wins the conflict after a split.
 //! - All holders are outside the cluster, or have lost their data.
@@ -27,7 +28,8 @@ const MAX_CLUSTERS: usize = 8;
 pub(super) struct Losses {
     /// Orders the cluster changes and the releases of each node.
     step: u64,
-    /// The step at which a node reported its versions to a cluster. The first cluster has the step 0.
+    /// The step at which a node reported its versions to a cluster. The first cluster has the
+    /// step 0.
     joined: HashTable<(NodeId, ClusterKey), u64>,
     released: HashTable<(NodeId, PartitionId), u64>,
     writes: BTreeMap<(PartitionId, u32), Vec<Write>>,
@@ -43,23 +45,56 @@ struct Write {
 impl Losses {
     pub(super) fn track(&mut self, layout: &Layout, node: NodeId, view: &NodeView, event: &Event) {
         self.step += 1;
-        let mut release = |partition: &PartitionId| _ = self.released.insert((node, *partition), self.step);
+        let mut release =
+            |partition: &PartitionId| _ = self.released.insert((node, *partition), self.step);
         match *event {
-            Event::ClusterChanged { cluster, .. } => _ = self.joined.insert((node, cluster), self.step),
+            Event::ClusterChanged { cluster, .. } => {
+                _ = self.joined.insert((node, cluster), self.step)
+            }
             Event::Dropped { partition, .. } => release(&partition),
             Event::Untrusted => layout.partitions.iter().for_each(release),
             Event::Recovered { ref partitions } => {
-                layout.partitions.iter().filter(|id| partitions.binary_search(id).is_err()).for_each(release);
+                layout
+                    .partitions
+                    .iter()
+                    .filter(|id| partitions.binary_search(id).is_err())
+                    .for_each(release);
             }
-            Event::Acknowledged { key, record, holders } => {
-                let holders = holders.iter().map(|holder| (holder, self.find_step(holder, view))).collect();
-                let writes = self.writes.entry((PartitionId::of_key(key), key)).or_default();
+            Event::Acknowledged {
+                key,
+                record,
+                holders,
+            } => {
+                let holders = holders
+                    .iter()
+                    .map(|holder| (holder, self.find_step(holder, view)))
+                    .collect();
+                let writes = self
+                    .writes
+                    .entry((PartitionId::of_key(key), key))
+                    .or_default();
                 writes.retain(|write| write.cluster != view.cluster);
-                writes.insert(0, Write { record, cluster: view.cluster, holders });
+                writes.insert(
+                    0,
+                    Write {
+                        record,
+                        cluster: view.cluster,
+                        holders,
+                    },
+                );
                 writes.truncate(MAX_CLUSTERS);
             }
-            Event::Migrated { partition, to, is_complete, .. } => {
-                let senders = if is_complete { view.members } else { NodeSet::of(node) };
+            Event::Migrated {
+                partition,
+                to,
+                is_complete,
+                ..
+            } => {
+                let senders = if is_complete {
+                    view.members
+                } else {
+                    NodeSet::of(node)
+                };
                 self.add_holder(partition, to, senders, view);
             }
             _ => {}
@@ -67,12 +102,23 @@ impl Losses {
     }
 
     /// `receiver` becomes a holder of the writes that `senders` hold.
-    fn add_holder(&mut self, partition: PartitionId, receiver: NodeId, senders: NodeSet, view: &NodeView) {
+    fn add_holder(
+        &mut self,
+        partition: PartitionId,
+        receiver: NodeId,
+        senders: NodeSet,
+        view: &NodeView,
+    ) {
         let mut writes = std::mem::take(&mut self.writes);
-        for write in writes.range_mut((partition, 0)..=(partition, u32::MAX)).flat_map(|(_, all)| all) {
+        for write in writes
+            .range_mut((partition, 0)..=(partition, u32::MAX))
+            .flat_map(|(_, all)| all)
+        {
             let holders = self.list_holders(partition, write, view);
             if !holders.contains(receiver) && !(holders & senders).is_empty() {
-                write.holders.push((receiver, self.find_step(receiver, view)));
+                write
+                    .holders
+                    .push((receiver, self.find_step(receiver, view)));
             }
         }
         self.writes = writes;
@@ -82,13 +128,19 @@ impl Losses {
         self.joined.get(&(node, view.cluster)).copied().unwrap_or(0)
     }
 
-    /// The holders of `write` in the cluster of `view`. A cluster that is older than the write has none.
+    /// The holders of `write` in the cluster of `view`. A cluster that is older than the write has
+    /// none.
     fn list_holders(&self, partition: PartitionId, write: &Write, view: &NodeView) -> NodeSet {
         let is_holder = |&&(node, since): &&(NodeId, u64)| {
             let released = self.released.get(&(node, partition)).copied().unwrap_or(0);
             view.members.contains(node) && (released..=self.find_step(node, view)).contains(&since)
         };
-        write.holders.iter().filter(is_holder).map(|(node, _)| *node).collect()
+        write
+            .holders
+            .iter()
+            .filter(is_holder)
+            .map(|(node, _)| *node)
+            .collect()
     }
 
     pub(super) fn check_read(
@@ -99,7 +151,11 @@ impl Losses {
         read: Option<Record>,
         earlier: &Observations<Event>,
     ) -> Check {
-        let rank = |Record { generation, updated, .. }: Record| match config.conflict_resolution {
+        let rank = |Record {
+                        generation,
+                        updated,
+                        ..
+                    }: Record| match config.conflict_resolution {
             ConflictResolution::Generation => (u64::from(generation), updated.as_ns()),
             ConflictResolution::LastUpdateTime => (updated.as_ns(), u64::from(generation)),
         };
@@ -110,16 +166,20 @@ impl Losses {
             let holders = self.list_holders(partition, write, view);
             if !holders.is_empty() && (is_recent || config.commit_level == CommitLevel::All) {
                 let message = format!(
-                    "{node} has generation {} of key {key}, although {holders:?} must have the acknowledged generation {}",
+                    "{node} has generation {} of key {key}, although {holders:?} must have the \
+                     acknowledged generation {}",
                     read.map_or(0, |record| record.generation),
                     write.record.generation
                 );
                 let acknowledged = earlier.find_last(|_, event| match *event {
-                    Event::Acknowledged { key: own, record, .. } => own == key && record == write.record,
+                    Event::Acknowledged {
+                        key: own, record, ..
+                    } => own == key && record == write.record,
                     _ => false,
                 });
-                let evidence =
-                    Evidence::new("lost-write", message).with_nodes([node]).with_nodes(holders.iter());
+                let evidence = Evidence::new("lost-write", message)
+                    .with_nodes([node])
+                    .with_nodes(holders.iter());
                 return Err(evidence.with_clash(acknowledged));
             }
         }

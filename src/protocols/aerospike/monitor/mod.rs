@@ -1,7 +1,8 @@
-//! The invariants and counters of Aerospike. `commits` checks the records of SC, and `losses` those of AP.
+//! The invariants and counters of Aerospike. `commits` checks the records of SC, and `losses` those
+//! of AP.
 //!
-//! The monitor implements the availability rules independently. It does not know which data a node with a lost disk
-//! still needs, so it demands availability only from nodes that never lost data.
+//! The monitor implements the availability rules independently. It does not know which data a node
+//! with a lost disk still needs, so it demands availability only from nodes that never lost data.
 
 mod commits;
 mod counters;
@@ -19,7 +20,9 @@ use super::record::Record;
 use super::rollback::Rollbacks;
 use crate::base::keys::CheckSpec;
 use crate::base::{HashTable, NodeId, SimDuration, SimTime};
-use crate::monitor::{Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations};
+use crate::monitor::{
+    Evidence, Monitor, ObservationId, ObservationSummary, Observations, Violations,
+};
 use commits::{Commit, Commits};
 use counters::Counters;
 pub(super) use event::Event;
@@ -54,8 +57,14 @@ const NO_UNEXPECTED_LOSS: CheckSpec = CheckSpec {
           data. Only a version that wins by `conflict_resolution` may replace the write.",
 };
 
-pub(super) const CHECKS: &[CheckSpec] =
-    &[ONE_MASTER, AVAILABILITY, MONOTONICITY, WRITES_SURVIVE, READS_COMMITTED, NO_UNEXPECTED_LOSS];
+pub(super) const CHECKS: &[CheckSpec] = &[
+    ONE_MASTER,
+    AVAILABILITY,
+    MONOTONICITY,
+    WRITES_SURVIVE,
+    READS_COMMITTED,
+    NO_UNEXPECTED_LOSS,
+];
 
 pub(super) struct AerospikeMonitor {
     config: Config,
@@ -96,41 +105,86 @@ impl Monitor<Event> for AerospikeMonitor {
             self.losses.track(&self.layout, node, view, event);
         }
         let (check, result) = match *event {
-            Event::Rebalanced { cluster, previous, members, regime, emigrations, ref unavailable } => {
-                let is_checked = self.clusters.get(&cluster).is_some_and(|(_, known)| known == unavailable);
-                view.cluster_start =
-                    self.clusters.get_or_insert_with(cluster, || (at, Rc::clone(unavailable))).0;
+            Event::Rebalanced {
+                cluster,
+                previous,
+                members,
+                regime,
+                emigrations,
+                ref unavailable,
+            } => {
+                let is_checked = self
+                    .clusters
+                    .get(&cluster)
+                    .is_some_and(|(_, known)| known == unavailable);
+                view.cluster_start = self
+                    .clusters
+                    .get_or_insert_with(cluster, || (at, Rc::clone(unavailable)))
+                    .0;
                 (view.cluster, view.previous, view.members) = (cluster, previous, members);
                 view.emigrations = emigrations;
                 if is_checked {
                     return;
                 }
-                (AVAILABILITY, self.check_availability(node, members, regime, unavailable))
+                (
+                    AVAILABILITY,
+                    self.check_availability(node, members, regime, unavailable),
+                )
             }
-            Event::StoppedWrites { skew, between } => {
-                (AVAILABILITY, check_write_stop(node, view, skew, between, &self.earlier))
+            Event::StoppedWrites { skew, between } => (
+                AVAILABILITY,
+                check_write_stop(node, view, skew, between, &self.earlier),
+            ),
+            Event::Stored { key, record } => {
+                (MONOTONICITY, self.check_monotonicity(node, key, record))
             }
-            Event::Stored { key, record } => (MONOTONICITY, self.check_monotonicity(node, key, record)),
-            Event::Master { partition, regime } if is_consistent => {
-                (ONE_MASTER, self.commits.check_master(node, partition, regime, &self.earlier))
-            }
-            Event::Full { partition, regime, ref records } => {
+            Event::Master { partition, regime } if is_consistent => (
+                ONE_MASTER,
+                self.commits
+                    .check_master(node, partition, regime, &self.earlier),
+            ),
+            Event::Full {
+                partition,
+                regime,
+                ref records,
+            } => {
                 view.full.insert(partition, regime);
                 (
                     WRITES_SURVIVE,
-                    self.commits.check_full_replica(node, partition, regime, records, &self.earlier),
+                    self.commits.check_full_replica(
+                        node,
+                        partition,
+                        regime,
+                        records,
+                        &self.earlier,
+                    ),
                 )
             }
-            Event::Committed { key, regime, generation, value } => {
-                let commit = Commit { regime, generation, value, at };
-                (WRITES_SURVIVE, self.commits.check_commit(node, key, commit, &self.earlier))
+            Event::Committed {
+                key,
+                regime,
+                generation,
+                value,
+            } => {
+                let commit = Commit {
+                    regime,
+                    generation,
+                    value,
+                    at,
+                };
+                (
+                    WRITES_SURVIVE,
+                    self.commits.check_commit(node, key, commit, &self.earlier),
+                )
             }
-            Event::Read { key, record } if is_consistent => {
-                (READS_COMMITTED, self.commits.check_read(node, key, record, &self.earlier))
-            }
+            Event::Read { key, record } if is_consistent => (
+                READS_COMMITTED,
+                self.commits.check_read(node, key, record, &self.earlier),
+            ),
             Event::Read { key, record } => (
                 NO_UNEXPECTED_LOSS,
-                self.losses.check_read(&self.config, (node, view), key, record, &self.earlier),
+                self.losses
+                    .check_read(&self.config, (node, view), key, record, &self.earlier),
             ),
             _ => return self.track(node, event),
         };
@@ -173,7 +227,13 @@ impl Monitor<Event> for AerospikeMonitor {
 impl AerospikeMonitor {
     pub(super) fn new(config: Config, layout: Rc<Layout>, rollbacks: Rollbacks) -> Self {
         let checks: &[CheckSpec] = match config.is_consistent() {
-            true => &[ONE_MASTER, AVAILABILITY, MONOTONICITY, WRITES_SURVIVE, READS_COMMITTED],
+            true => &[
+                ONE_MASTER,
+                AVAILABILITY,
+                MONOTONICITY,
+                WRITES_SURVIVE,
+                READS_COMMITTED,
+            ],
             false => &[AVAILABILITY, MONOTONICITY, NO_UNEXPECTED_LOSS],
         };
         AerospikeMonitor {
@@ -195,10 +255,14 @@ impl AerospikeMonitor {
         let view = &mut self.nodes[node.index()];
         match *event {
             Event::Subset { partition } => _ = view.full.remove(&partition),
-            Event::Dropped { ref keys, .. } => keys.iter().for_each(|key| _ = view.records.remove(key)),
+            Event::Dropped { ref keys, .. } => {
+                keys.iter().for_each(|key| _ = view.records.remove(key))
+            }
             Event::Untrusted => self.untrusted = self.untrusted.with(node),
             Event::Revived { ref partitions } => {
-                partitions.iter().for_each(|partition| self.commits.revive(*partition, view.cluster_start));
+                partitions
+                    .iter()
+                    .for_each(|partition| self.commits.revive(*partition, view.cluster_start));
             }
             Event::Written { key, record, .. } => self.commits.track_write(key, record.value),
             Event::Migrated { .. } => view.emigrations -= 1,
@@ -213,17 +277,24 @@ impl AerospikeMonitor {
         regime: u32,
         unavailable: &[PartitionId],
     ) -> Check {
-        let (roster, factor, trusted) =
-            (self.config.nodes, self.config.replication_factor, members - self.untrusted);
+        let (roster, factor, trusted) = (
+            self.config.nodes,
+            self.config.replication_factor,
+            members - self.untrusted,
+        );
         for (index, partition) in self.layout.partitions.iter().enumerate() {
-            let (master, replicas) = (self.layout.roster_master(index), self.layout.roster_replicas(index));
+            let (master, replicas) = (
+                self.layout.roster_master(index),
+                self.layout.roster_replicas(index),
+            );
             let meets_rules = |nodes: NodeSet| {
                 nodes.contains_all(replicas)
                     || nodes.len() * 2 > roster && !(nodes & replicas).is_empty()
                     || nodes.len() * 2 == roster && nodes.contains(master)
             };
-            let is_full =
-                |node: NodeId| self.nodes[node.index()].full.get(partition) == Some(&(regime - REGIME_STEP));
+            let is_full = |node: NodeId| {
+                self.nodes[node.index()].full.get(partition) == Some(&(regime - REGIME_STEP))
+            };
             let has_data = || {
                 trusted.contains_all(replicas)
                     || roster - trusted.len() < factor && trusted.len() * 2 > roster
@@ -236,18 +307,28 @@ impl AerospikeMonitor {
                 (false, _) => !is_available,
             };
             if is_wrong {
-                let state = if is_available { "available" } else { "unavailable" };
-                let subject = format!("partition {partition:?} with the roster replicas {replicas:?}");
-                return Err(Evidence::new(state, format!("{subject} is {state} in the cluster {members:?}"))
-                    .with_nodes(members.iter())
-                    .with_clash(find_cluster_change(&self.earlier, node)));
+                let state = if is_available {
+                    "available"
+                } else {
+                    "unavailable"
+                };
+                let subject =
+                    format!("partition {partition:?} with the roster replicas {replicas:?}");
+                return Err(Evidence::new(
+                    state,
+                    format!("{subject} is {state} in the cluster {members:?}"),
+                )
+                .with_nodes(members.iter())
+                .with_clash(find_cluster_change(&self.earlier, node)));
             }
         }
         Ok(())
     }
 
     fn check_monotonicity(&mut self, node: NodeId, key: u32, record: Record) -> Check {
-        let Some(old) = self.nodes[node.index()].records.insert(key, record) else { return Ok(()) };
+        let Some(old) = self.nodes[node.index()].records.insert(key, record) else {
+            return Ok(());
+        };
         let is_older = match self.config.conflict_resolution {
             _ if self.config.is_consistent() => {
                 (record.regime, record.generation) < (old.regime, old.generation)
@@ -259,9 +340,12 @@ impl AerospikeMonitor {
             return Ok(());
         }
 
-        Err(Evidence::new("older-version", format!("{node} replaces {old:?} of key {key} with {record:?}"))
-            .with_nodes([node])
-            .with_clash(find_stored_record(&self.earlier, node, key)))
+        Err(Evidence::new(
+            "older-version",
+            format!("{node} replaces {old:?} of key {key} with {record:?}"),
+        )
+        .with_nodes([node])
+        .with_clash(find_stored_record(&self.earlier, node, key)))
     }
 }
 
@@ -278,17 +362,24 @@ fn check_write_stop(
     }
 
     let stops = format!("{node} stops writes for a clock skew of {skew} with {outsiders:?}");
-    Err(Evidence::new("skew-outside-cluster", format!("{stops}, outside its cluster {:?}", view.members))
-        .with_nodes([node])
-        .with_nodes(outsiders.iter())
-        .with_clash(find_cluster_change(earlier, node)))
+    Err(Evidence::new(
+        "skew-outside-cluster",
+        format!("{stops}, outside its cluster {:?}", view.members),
+    )
+    .with_nodes([node])
+    .with_nodes(outsiders.iter())
+    .with_clash(find_cluster_change(earlier, node)))
 }
 
 fn find_cluster_change(earlier: &Observations<Event>, node: NodeId) -> Option<ObservationId> {
     earlier.find_last(|other, event| other == node && matches!(event, Event::ClusterChanged { .. }))
 }
 
-fn find_stored_record(earlier: &Observations<Event>, node: NodeId, key: u32) -> Option<ObservationId> {
+fn find_stored_record(
+    earlier: &Observations<Event>,
+    node: NodeId,
+    key: u32,
+) -> Option<ObservationId> {
     earlier.find_last(|other, event| {
         other == node && matches!(*event, Event::Stored { key: own, .. } if own == key)
     })
@@ -304,10 +395,20 @@ mod tests {
     #[test]
     fn cluster_needs_a_node_for_each_replica() {
         let layout = Rc::new(Layout::new(2, 2, Racks::modulo(2, 1), Some(1)));
-        let (members, partitions) = (NodeSet::of(layout.roster_master(0)), layout.partitions.clone());
+        let (members, partitions) = (
+            NodeSet::of(layout.roster_master(0)),
+            layout.partitions.clone(),
+        );
         let config = Config::from_settings(&Settings::default(), 2, &[]);
         let monitor = AerospikeMonitor::new(config, layout, Rollbacks::default());
-        assert_eq!(monitor.check_availability(NodeId(0), members, 4, &partitions), Ok(()));
-        assert!(monitor.check_availability(NodeId(0), members, 4, &[]).is_err());
+        assert_eq!(
+            monitor.check_availability(NodeId(0), members, 4, &partitions),
+            Ok(())
+        );
+        assert!(
+            monitor
+                .check_availability(NodeId(0), members, 4, &[])
+                .is_err()
+        );
     }
 }

@@ -11,8 +11,11 @@ fn leader_adopts_the_command_with_the_highest_ballot() {
         new_proposal(1, new_ballot(2, 2), new_read_command(2)),
     );
     for [first, second] in [[low, high], [high, low]] {
-        let promised = DiskRecord::Promise { ballot: new_ballot(2, 2) };
-        let mut node = TestNode::start_node_from_disk(five_node_config(), BootKind::Restart, vec![promised]);
+        let promised = DiskRecord::Promise {
+            ballot: new_ballot(2, 2),
+        };
+        let mut node =
+            TestNode::start_node_from_disk(five_node_config(), BootKind::Restart, vec![promised]);
         node.expire_timer(Timer::Election);
         assert_eq!(
             node.receive_message(1, new_promise_message(new_ballot(3, 0), 0, &[first])),
@@ -20,7 +23,10 @@ fn leader_adopts_the_command_with_the_highest_ballot() {
             "two of five"
         );
         node.receive_message(2, new_promise_message(new_ballot(3, 0), 0, &[second]));
-        assert_eq!(node.list_proposals_sent_to(4), [(1, vec![new_read_command(2)])]);
+        assert_eq!(
+            node.list_proposals_sent_to(4),
+            [(1, vec![new_read_command(2)])]
+        );
     }
 }
 
@@ -28,7 +34,10 @@ fn leader_adopts_the_command_with_the_highest_ballot() {
 fn candidate_considers_its_own_accepted_commands() {
     for (round, adopted) in [(1, 7), (3, 9)] {
         let mut node = TestNode::new(five_node_config());
-        node.receive_message(1, new_accept_message(new_ballot(2, 1), 1, &[new_read_command(7)], 0));
+        node.receive_message(
+            1,
+            new_accept_message(new_ballot(2, 1), 1, &[new_read_command(7)], 0),
+        );
         node.expire_timer(Timer::Election);
         node.receive_message(
             2,
@@ -39,7 +48,10 @@ fn candidate_considers_its_own_accepted_commands() {
             ),
         );
         node.receive_message(3, new_promise_message(new_ballot(3, 0), 0, &[]));
-        assert_eq!(node.list_proposals_sent_to(4), [(1, vec![new_read_command(adopted)])]);
+        assert_eq!(
+            node.list_proposals_sent_to(4),
+            [(1, vec![new_read_command(adopted)])]
+        );
     }
 }
 
@@ -52,8 +64,16 @@ fn ballots_grow_across_restarts_and_rejections() {
     };
     let mut node = TestNode::new(five_node_config());
     assert_eq!(next_ballot(&mut node), new_ballot(1, 0));
-    assert_eq!(node.host.effects[0], NodeAction::Persists, "the candidate's own promise is durable first");
-    assert_eq!(next_ballot(&mut node), new_ballot(2, 0), "the first campaign failed");
+    assert_eq!(
+        node.host.effects[0],
+        NodeAction::Persists,
+        "the candidate's own promise is durable first"
+    );
+    assert_eq!(
+        next_ballot(&mut node),
+        new_ballot(2, 0),
+        "the first campaign failed"
+    );
     let mut node = node.restart_node();
     assert_eq!(next_ballot(&mut node), new_ballot(3, 0));
     node.receive_message(1, new_nack_message(new_ballot(7, 3)));
@@ -100,7 +120,11 @@ fn failed_campaigns_double_the_election_timeout() {
     assert_eq!(node.paxos.leads(), None);
     node.receive_message(1, new_accept_message(new_ballot(20, 1), 0, &[], 0));
     assert_eq!(node.host.election_timeout, SimDuration::from_ms(300));
-    assert_eq!(timeout_ms(&mut node, u64::MAX), 600, "the leader's message reset the timeout");
+    assert_eq!(
+        timeout_ms(&mut node, u64::MAX),
+        600,
+        "the leader's message reset the timeout"
+    );
 }
 
 #[test]
@@ -119,23 +143,41 @@ fn leader_steps_down_only_for_a_higher_ballot() {
 
 #[test]
 fn node_follows_the_leader_of_a_higher_ballot() {
-    for mut node in
-        [TestNode::start_as_elected_leader(five_node_config(), &[1, 2]), TestNode::new(five_node_config())]
-    {
+    for mut node in [
+        TestNode::start_as_elected_leader(five_node_config(), &[1, 2]),
+        TestNode::new(five_node_config()),
+    ] {
         node.receive_message(3, new_prepare_message(new_ballot(2, 3), 0));
-        assert_eq!((node.paxos.leads(), node.paxos.promised), (None, new_ballot(2, 3)));
-        assert_eq!(node.send_request(0, KvRequest::OpenSession), [KvResponse::NotLeader { leader: None }]);
+        assert_eq!(
+            (node.paxos.leads(), node.paxos.promised),
+            (None, new_ballot(2, 3))
+        );
+        assert_eq!(
+            node.send_request(0, KvRequest::OpenSession),
+            [KvResponse::NotLeader { leader: None }]
+        );
         node.receive_message(3, new_accept_message(new_ballot(2, 3), 0, &[], 0));
         let leader = Some(NodeId(3));
-        assert_eq!(node.send_request(0, KvRequest::OpenSession), [KvResponse::NotLeader { leader }]);
+        assert_eq!(
+            node.send_request(0, KvRequest::OpenSession),
+            [KvResponse::NotLeader { leader }]
+        );
     }
 }
 
 fn config_with_quorums(nodes: u32, quorums: QuorumSystem) -> MultiPaxosConfig {
-    MultiPaxosConfig { nodes, members: nodes, quorums, ..five_node_config() }
+    MultiPaxosConfig {
+        nodes,
+        members: nodes,
+        quorums,
+        ..five_node_config()
+    }
 }
 
-fn start_candidate_with_promises(config: MultiPaxosConfig, by: impl IntoIterator<Item = u32>) -> TestNode {
+fn start_candidate_with_promises(
+    config: MultiPaxosConfig,
+    by: impl IntoIterator<Item = u32>,
+) -> TestNode {
     let mut node = TestNode::new(config);
     node.expire_timer(Timer::Election);
     for from in by {
@@ -145,7 +187,10 @@ fn start_candidate_with_promises(config: MultiPaxosConfig, by: impl IntoIterator
 }
 
 fn is_elected_with_promises(config: MultiPaxosConfig, by: &[u32]) -> bool {
-    start_candidate_with_promises(config, by.iter().copied()).paxos.leads().is_some()
+    start_candidate_with_promises(config, by.iter().copied())
+        .paxos
+        .leads()
+        .is_some()
 }
 
 fn is_command_chosen(config: MultiPaxosConfig, by: &[u32]) -> bool {
@@ -173,7 +218,11 @@ fn majorities_elect_leaders_and_choose_commands() {
                 is_majority,
                 "{count} of {nodes} promise"
             );
-            assert_eq!(is_command_chosen(config, &all[..count]), is_majority, "{count} of {nodes} accept");
+            assert_eq!(
+                is_command_chosen(config, &all[..count]),
+                is_majority,
+                "{count} of {nodes} accept"
+            );
             let others = &all[1..(count + 1).min(nodes as usize)];
             assert_eq!(
                 is_command_chosen(config, others),
@@ -209,12 +258,25 @@ fn leader_needs_the_configured_quorum_sizes() {
 #[test]
 fn phase_1_needs_a_grid_row_and_phase_2_needs_a_column() {
     let config = config_with_quorums(6, QuorumSystem::Grid { rows: 2 });
-    for (others, row) in [(&[1, 2][..], true), (&[3, 4, 5], true), (&[1, 3, 4], false), (&[2, 4, 5], false)] {
-        assert_eq!(is_elected_with_promises(config, others), row, "0 and {others:?}");
+    for (others, row) in [
+        (&[1, 2][..], true),
+        (&[3, 4, 5], true),
+        (&[1, 3, 4], false),
+        (&[2, 4, 5], false),
+    ] {
+        assert_eq!(
+            is_elected_with_promises(config, others),
+            row,
+            "0 and {others:?}"
+        );
     }
-    for (by, column) in
-        [(&[0, 3][..], true), (&[1, 4], true), (&[2, 5], true), (&[0, 1, 2], false), (&[0, 4, 5], false)]
-    {
+    for (by, column) in [
+        (&[0, 3][..], true),
+        (&[1, 4], true),
+        (&[2, 5], true),
+        (&[0, 1, 2], false),
+        (&[0, 4, 5], false),
+    ] {
         assert_eq!(is_command_chosen(config, by), column, "{by:?}");
     }
 }
@@ -229,7 +291,10 @@ fn leader_needs_responses_of_a_phase_2_quorum() {
         }
         node.paxos.leads().is_some()
     };
-    assert!(keeps_leading(QuorumSystem::Sizes { phase1: 4, phase2: 2 }));
+    assert!(keeps_leading(QuorumSystem::Sizes {
+        phase1: 4,
+        phase2: 2
+    }));
     assert!(!keeps_leading(QuorumSystem::Majority));
 }
 
@@ -244,12 +309,20 @@ fn leader_fills_gaps_with_no_ops() {
     ];
     node.receive_message(1, new_promise_message(new_ballot(1, 0), 0, &known));
     node.receive_message(2, new_promise_message(new_ballot(1, 0), 0, &[]));
-    let commands = vec![new_read_command(1), Command::Noop, Command::Noop, new_read_command(4)];
+    let commands = vec![
+        new_read_command(1),
+        Command::Noop,
+        Command::Noop,
+        new_read_command(4),
+    ];
     assert_eq!(node.list_proposals_sent_to(3), [(1, commands)]);
     node.receive_acceptances(&[1, 2, 3], 1, 4);
     assert_eq!(node.last_applied_slot(), 4);
     node.send_request(0, KvRequest::OpenSession);
-    assert_eq!(node.list_proposals_sent_to(3), [(5, vec![Command::OpenSession])]);
+    assert_eq!(
+        node.list_proposals_sent_to(3),
+        [(5, vec![Command::OpenSession])]
+    );
 }
 
 /// Acceptors may have accepted different commands for a slot in different ballots.
@@ -268,11 +341,13 @@ fn acceptances_of_an_earlier_ballot_do_not_count() {
     assert_eq!(node.last_applied_slot(), 1);
 }
 
-/// Nodes 1 to 3 accepted `OpenSession` in ballot 1. Node 0 counts these acceptances for the read in ballot 2.
+/// Nodes 1 to 3 accepted `OpenSession` in ballot 1. Node 0 counts these acceptances for the read in
+/// ballot 2.
 #[test]
 #[should_panic(expected = "at most one command is chosen for a slot")]
 fn acceptances_of_mixed_ballots_choose_a_second_command() {
-    let mut node = TestNode::start_as_elected_leader(config_with_planted_bug(Bug::MixesBallots), &[1, 2]);
+    let mut node =
+        TestNode::start_as_elected_leader(config_with_planted_bug(Bug::MixesBallots), &[1, 2]);
     node.send_request(0, KvRequest::OpenSession);
     node.receive_message(1, new_nack_message(new_ballot(1, 3)));
     node.expire_timer(Timer::Election);
@@ -290,7 +365,8 @@ fn acceptances_of_mixed_ballots_choose_a_second_command() {
 #[test]
 #[should_panic(expected = "at most one command is chosen for a slot")]
 fn too_small_quorums_choose_a_second_command() {
-    let mut node = TestNode::start_as_elected_leader(config_with_planted_bug(Bug::QuorumsDoNotMeet), &[1]);
+    let mut node =
+        TestNode::start_as_elected_leader(config_with_planted_bug(Bug::QuorumsDoNotMeet), &[1]);
     node.send_request(0, KvRequest::OpenSession);
     node.receive_acceptances(&[1, 2, 3], 1, 1);
     node.receive_message(3, new_accept_message(new_ballot(3, 3), 0, &[], 0));
@@ -302,10 +378,16 @@ fn too_small_quorums_choose_a_second_command() {
 #[should_panic(expected = "a ballot has at most one command for a slot")]
 fn reused_ballot_proposes_two_commands_for_a_slot() {
     let config = config_with_planted_bug(Bug::ReusesBallots);
-    let promised = DiskRecord::Promise { ballot: new_ballot(1, 0) };
+    let promised = DiskRecord::Promise {
+        ballot: new_ballot(1, 0),
+    };
     let mut acceptor = TestNode::new(config);
-    for request in [KvRequest::OpenSession, KvRequest::Propose(new_write_command(1, 1, 7))] {
-        let mut leader = TestNode::start_node_from_disk(config, BootKind::Restart, vec![promised.clone()]);
+    for request in [
+        KvRequest::OpenSession,
+        KvRequest::Propose(new_write_command(1, 1, 7)),
+    ] {
+        let mut leader =
+            TestNode::start_node_from_disk(config, BootKind::Restart, vec![promised.clone()]);
         leader.elect_as_leader(&[3, 4], 1);
         leader.send_request(0, request);
         let (_, proposal) = leader.host.sent.remove(0);
@@ -361,32 +443,55 @@ fn leader_applies_slots_in_log_order() {
 /// A membership change in an unapplied slot may determine the members of later slots.
 #[test]
 fn leader_proposes_at_most_alpha_slots_ahead() {
-    let mut node =
-        TestNode::start_as_elected_leader(MultiPaxosConfig { alpha: 2, ..five_node_config() }, &[1, 2]);
+    let mut node = TestNode::start_as_elected_leader(
+        MultiPaxosConfig {
+            alpha: 2,
+            ..five_node_config()
+        },
+        &[1, 2],
+    );
     for (id, is_proposed) in [(0, true), (1, true), (2, false), (3, false)] {
         node.send_request(id, KvRequest::OpenSession);
-        assert_eq!(node.list_proposals_sent_to(1).len(), usize::from(is_proposed), "request {id}");
+        assert_eq!(
+            node.list_proposals_sent_to(1).len(),
+            usize::from(is_proposed),
+            "request {id}"
+        );
     }
     node.receive_message(1, new_accepted_message(new_ballot(1, 0), 1, 1, 0));
     node.receive_message(2, new_accepted_message(new_ballot(1, 0), 1, 1, 0));
     node.receive_message(3, new_accepted_message(new_ballot(1, 0), 1, 1, 0));
-    assert_eq!(node.list_proposals_sent_to(1), [(3, vec![Command::OpenSession])]);
+    assert_eq!(
+        node.list_proposals_sent_to(1),
+        [(3, vec![Command::OpenSession])]
+    );
 }
 
 #[test]
 fn alpha_limits_the_proposals_of_a_new_leader() {
-    let mut node = TestNode::new(MultiPaxosConfig { alpha: 2, ..five_node_config() });
+    let mut node = TestNode::new(MultiPaxosConfig {
+        alpha: 2,
+        ..five_node_config()
+    });
     node.expire_timer(Timer::Election);
     let known = [new_proposal(5, new_ballot(0, 1), new_read_command(5))];
     node.receive_message(1, new_promise_message(new_ballot(1, 0), 0, &known));
     node.receive_message(2, new_promise_message(new_ballot(1, 0), 0, &[]));
-    assert_eq!(node.list_proposals_sent_to(3), [(1, vec![Command::Noop, Command::Noop])]);
+    assert_eq!(
+        node.list_proposals_sent_to(3),
+        [(1, vec![Command::Noop, Command::Noop])]
+    );
 }
 
 #[test]
 fn repeated_request_is_queued_once() {
-    let mut node =
-        TestNode::start_as_elected_leader(MultiPaxosConfig { alpha: 1, ..five_node_config() }, &[1, 2]);
+    let mut node = TestNode::start_as_elected_leader(
+        MultiPaxosConfig {
+            alpha: 1,
+            ..five_node_config()
+        },
+        &[1, 2],
+    );
     for id in [0, 1, 1, 1, 2, 1] {
         node.send_request(id, KvRequest::OpenSession);
     }
@@ -394,15 +499,26 @@ fn repeated_request_is_queued_once() {
         node.receive_acceptances(&[1, 2, 3], slot, 1);
     }
     assert_eq!(node.last_applied_slot(), 2, "two requests");
-    assert!(node.list_proposals_sent_to(1).is_empty(), "the queue is empty");
+    assert!(
+        node.list_proposals_sent_to(1).is_empty(),
+        "the queue is empty"
+    );
 }
 
 #[test]
 fn concurrent_requests_of_a_client_are_all_queued() {
-    let mut node =
-        TestNode::start_as_elected_leader(MultiPaxosConfig { alpha: 1, ..five_node_config() }, &[1, 2]);
+    let mut node = TestNode::start_as_elected_leader(
+        MultiPaxosConfig {
+            alpha: 1,
+            ..five_node_config()
+        },
+        &[1, 2],
+    );
     for lane in 0..3 {
-        node.send_request(RequestId::from_lane_and_number(lane, 1).0, KvRequest::OpenSession);
+        node.send_request(
+            RequestId::from_lane_and_number(lane, 1).0,
+            KvRequest::OpenSession,
+        );
     }
     for slot in 1..=3 {
         node.receive_acceptances(&[1, 2, 3], slot, 1);
@@ -411,22 +527,36 @@ fn concurrent_requests_of_a_client_are_all_queued() {
 }
 
 fn batching_config() -> MultiPaxosConfig {
-    MultiPaxosConfig { max_in_flight_messages: Some(2), max_commands: 3, ..five_node_config() }
+    MultiPaxosConfig {
+        max_in_flight_messages: Some(2),
+        max_commands: 3,
+        ..five_node_config()
+    }
 }
 
 #[test]
 fn queued_commands_share_a_message() {
     let mut node = TestNode::start_as_elected_leader(batching_config(), &[1, 2]);
     for lane in 0..7 {
-        node.send_request(RequestId::from_lane_and_number(lane, 1).0, KvRequest::OpenSession);
-        assert_eq!(node.list_proposals_sent_to(1).len(), usize::from(lane < 2), "request {lane}");
+        node.send_request(
+            RequestId::from_lane_and_number(lane, 1).0,
+            KvRequest::OpenSession,
+        );
+        assert_eq!(
+            node.list_proposals_sent_to(1).len(),
+            usize::from(lane < 2),
+            "request {lane}"
+        );
     }
     // The proposal for slot 2 counts as in flight until the leader applies slot 1.
     node.receive_acceptances(&[1, 2, 3], 2, 1);
     assert!(node.list_proposals_sent_to(1).is_empty());
     node.receive_acceptances(&[1, 2, 3], 1, 1);
     let opened = |count| vec![Command::OpenSession; count];
-    assert_eq!(node.list_proposals_sent_to(1), [(3, opened(3)), (6, opened(2))]);
+    assert_eq!(
+        node.list_proposals_sent_to(1),
+        [(3, opened(3)), (6, opened(2))]
+    );
 }
 
 fn list_chosen_commands(config: MultiPaxosConfig) -> Vec<Command> {
@@ -464,7 +594,10 @@ fn repeated_command_gets_the_same_response() {
     }
     node.receive_acceptances(&[1, 2], 1, 3);
     node.receive_message(3, new_accepted_message(new_ballot(1, 0), 1, 3, 0));
-    assert_eq!(node.host.replies[1..], [KvResponse::Done(KvAnswer::Written); 2]);
+    assert_eq!(
+        node.host.replies[1..],
+        [KvResponse::Done(KvAnswer::Written); 2]
+    );
 }
 
 /// The first heartbeat resends no proposals, because they may still be in transit.
@@ -477,8 +610,14 @@ fn heartbeat_resends_unacknowledged_proposals() {
     node.expire_timer(Timer::Heartbeat);
     assert!(node.list_proposals_sent_to(1).is_empty() && node.list_proposals_sent_to(2).is_empty());
     node.expire_timer(Timer::Heartbeat);
-    assert_eq!(node.list_proposals_sent_to(1), [(2, vec![Command::OpenSession])]);
-    assert_eq!(node.list_proposals_sent_to(2), [(1, vec![Command::OpenSession; 2])]);
+    assert_eq!(
+        node.list_proposals_sent_to(1),
+        [(2, vec![Command::OpenSession])]
+    );
+    assert_eq!(
+        node.list_proposals_sent_to(2),
+        [(1, vec![Command::OpenSession; 2])]
+    );
 }
 
 #[test]
@@ -495,7 +634,7 @@ fn leader_without_responses_of_a_quorum_steps_down() {
             })
             .count()
     };
-    // Without a quorum, the leader steps down after 2.4 s, eight times the maximum election timeout. The
-    // heartbeat interval is 50 ms.
+    // Without a quorum, the leader steps down after 2.4 s, eight times the maximum election
+    // timeout. The heartbeat interval is 50 ms.
     assert_eq!((heartbeats(&[1]), heartbeats(&[1, 3])), (47, 60));
 }

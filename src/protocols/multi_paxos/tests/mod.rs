@@ -17,7 +17,10 @@ fn five_node_config() -> MultiPaxosConfig {
 }
 
 fn config_with_planted_bug(bug: Bug) -> MultiPaxosConfig {
-    MultiPaxosConfig { bugs: MultiPaxosBugs::from_bug(bug), ..five_node_config() }
+    MultiPaxosConfig {
+        bugs: MultiPaxosBugs::from_bug(bug),
+        ..five_node_config()
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -59,7 +62,11 @@ impl ProcessHost<MultiPaxos> for RecordingHost {
         NodeId(0)
     }
     fn send_message(&mut self, to: NodeId, message: Message, when: SendTiming) {
-        assert_eq!(when, SendTiming::Durable, "every message waits for earlier writes");
+        assert_eq!(
+            when,
+            SendTiming::Durable,
+            "every message waits for earlier writes"
+        );
         self.effects.push(NodeAction::Sends);
         self.sent.push((to, message));
     }
@@ -68,7 +75,11 @@ impl ProcessHost<MultiPaxos> for RecordingHost {
     }
     fn write_record(&mut self, _: JournalId, record: DiskRecord, barrier: bool) -> Ticket {
         self.journal.push(record);
-        self.record_disk_write(if barrier { NodeAction::Persists } else { NodeAction::Writes })
+        self.record_disk_write(if barrier {
+            NodeAction::Persists
+        } else {
+            NodeAction::Writes
+        })
     }
     fn compact_journal(&mut self, _: JournalId, records: Vec<DiskRecord>) -> Ticket {
         self.journal = records;
@@ -98,8 +109,15 @@ struct TestNode {
 }
 
 impl TestNode {
-    fn start_node_from_disk(config: MultiPaxosConfig, kind: BootKind, records: Vec<DiskRecord>) -> TestNode {
-        let mut host = RecordingHost { journal: records.clone(), ..RecordingHost::default() };
+    fn start_node_from_disk(
+        config: MultiPaxosConfig,
+        kind: BootKind,
+        records: Vec<DiskRecord>,
+    ) -> TestNode {
+        let mut host = RecordingHost {
+            journal: records.clone(),
+            ..RecordingHost::default()
+        };
         let records = records.into_iter().map(Ok).collect();
         let boot = Boot::new(kind, 1, vec![(JournalId(0), records)]);
         let paxos = MultiPaxos::start(&config, boot, &mut host);
@@ -124,7 +142,10 @@ impl TestNode {
     fn elect_as_leader(&mut self, by: &[u32], round: u64) {
         self.expire_timer(Timer::Election);
         for from in by {
-            self.receive_message(*from, new_promise_message(new_ballot(round, 0), self.paxos.applied.0, &[]));
+            self.receive_message(
+                *from,
+                new_promise_message(new_ballot(round, 0), self.paxos.applied.0, &[]),
+            );
         }
         assert_eq!(self.paxos.leads(), Some(new_ballot(round, 0).0));
     }
@@ -137,7 +158,11 @@ impl TestNode {
         self.host.effects.clear();
         self.host.replies.clear();
         what(&mut self.paxos, &mut self.host);
-        self.host.sent.iter().map(|(_, message)| message.clone()).collect()
+        self.host
+            .sent
+            .iter()
+            .map(|(_, message)| message.clone())
+            .collect()
     }
 
     /// Returns the messages that the node sends.
@@ -155,7 +180,9 @@ impl TestNode {
 
     /// Returns all responses that clients have received so far.
     fn send_request(&mut self, id: u64, request: KvRequest) -> Vec<KvResponse> {
-        self.collect_messages(|node, ctx| node.on_request(ClientId(0), RequestId(id), request, ctx));
+        self.collect_messages(|node, ctx| {
+            node.on_request(ClientId(0), RequestId(id), request, ctx)
+        });
         self.host.replies.clone()
     }
 
@@ -167,7 +194,9 @@ impl TestNode {
     }
 
     fn receive_acceptances(&mut self, by: &[u32], first: u64, count: u32) {
-        let Some(number) = self.paxos.leads() else { panic!("the node is not the leader") };
+        let Some(number) = self.paxos.leads() else {
+            panic!("the node is not the leader")
+        };
         let ballot = new_ballot(number >> 16, 0);
         for from in by {
             self.receive_message(*from, new_accepted_message(ballot, first, count, 0));
@@ -177,7 +206,9 @@ impl TestNode {
     /// Returns the first slot and the commands of each `Accept` message to `node`.
     fn list_proposals_sent_to(&self, node: u32) -> Vec<(u64, Vec<Command>)> {
         let proposal = |(to, message): &(NodeId, Message)| match message {
-            Message::Accept { first, commands, .. } if *to == NodeId(node) && !commands.is_empty() => {
+            Message::Accept {
+                first, commands, ..
+            } if *to == NodeId(node) && !commands.is_empty() => {
                 Some((first.0, commands.as_slice().to_vec()))
             }
             _ => None,
@@ -207,27 +238,53 @@ fn new_read_command(key: u32) -> Command {
 }
 
 fn new_write_command(session: u32, sequence: u32, value: i64) -> KvCommand {
-    KvCommand { session: SessionId(session), sequence, op: KvOp::Write { key: 0, value } }
+    KvCommand {
+        session: SessionId(session),
+        sequence,
+        op: KvOp::Write { key: 0, value },
+    }
 }
 
 fn new_proposal(slot: u64, ballot: Ballot, command: Command) -> Proposal {
-    Proposal { slot: Slot(slot), ballot, command }
+    Proposal {
+        slot: Slot(slot),
+        ballot,
+        command,
+    }
 }
 
 fn new_prepare_message(ballot: Ballot, chosen: u64) -> Message {
-    Message::Prepare { ballot, chosen: Slot(chosen) }
+    Message::Prepare {
+        ballot,
+        chosen: Slot(chosen),
+    }
 }
 
 fn new_promise_message(ballot: Ballot, chosen: u64, accepted: &[Proposal]) -> Message {
-    Message::Promise { ballot, chosen: Slot(chosen), accepted: accepted.into() }
+    Message::Promise {
+        ballot,
+        chosen: Slot(chosen),
+        accepted: accepted.into(),
+    }
 }
 
 fn new_accept_message(ballot: Ballot, first: u64, commands: &[Command], chosen: u64) -> Message {
-    Message::Accept { ballot, first: Slot(first), commands: commands.into(), chosen: Slot(chosen), round: 0 }
+    Message::Accept {
+        ballot,
+        first: Slot(first),
+        commands: commands.into(),
+        chosen: Slot(chosen),
+        round: 0,
+    }
 }
 
 fn new_accepted_message(ballot: Ballot, first: u64, count: u32, round: u64) -> Message {
-    Message::Accepted { ballot, first: Slot(first), count, round }
+    Message::Accepted {
+        ballot,
+        first: Slot(first),
+        count,
+        round,
+    }
 }
 
 fn new_nack_message(promised: Ballot) -> Message {
@@ -235,11 +292,18 @@ fn new_nack_message(promised: Ballot) -> Message {
 }
 
 fn new_fetch_message(chosen: u64) -> Message {
-    Message::Fetch { chosen: Slot(chosen), arrived: None }
+    Message::Fetch {
+        chosen: Slot(chosen),
+        arrived: None,
+    }
 }
 
 fn new_chosen_message(first: u64, commands: &[Command], chosen: u64) -> Message {
-    Message::Chosen { first: Slot(first), commands: commands.into(), chosen: Slot(chosen) }
+    Message::Chosen {
+        first: Slot(first),
+        commands: commands.into(),
+        chosen: Slot(chosen),
+    }
 }
 
 fn create_node_set(nodes: &[u32]) -> NodeSet {

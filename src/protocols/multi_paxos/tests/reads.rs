@@ -25,17 +25,32 @@ fn read_waits_until_a_quorum_acknowledges_its_round() {
     let mut node = TestNode::start_as_elected_leader(five_node_config(), &[1, 2]);
     assert_eq!(node.send_request(0, READ), []);
     assert_eq!(
-        (list_confirmation_rounds(&node), node.list_message_receivers()),
+        (
+            list_confirmation_rounds(&node),
+            node.list_message_receivers()
+        ),
         (vec![2; 4], vec![1, 2, 3, 4]),
         "the leader starts a round at once"
     );
     for from in 1..5 {
-        assert_eq!(acknowledge_read_round(&mut node, from, 1), [], "round 1 started before the read");
+        assert_eq!(
+            acknowledge_read_round(&mut node, from, 1),
+            [],
+            "round 1 started before the read"
+        );
     }
     assert_eq!(acknowledge_read_round(&mut node, 1, 2), []);
-    assert_eq!(acknowledge_read_round(&mut node, 1, 2), [], "the acknowledgement is duplicated");
+    assert_eq!(
+        acknowledge_read_round(&mut node, 1, 2),
+        [],
+        "the acknowledgement is duplicated"
+    );
     node.receive_message(2, new_accepted_message(new_ballot(0, 1), 0, 0, 9));
-    assert_eq!(node.host.replies, [], "the acknowledgement is for another ballot");
+    assert_eq!(
+        node.host.replies,
+        [],
+        "the acknowledgement is for another ballot"
+    );
     assert_eq!(acknowledge_read_round(&mut node, 2, 2), [NO_VALUE]);
 }
 
@@ -56,11 +71,19 @@ fn reads_that_arrive_during_a_round_share_the_next_round() {
 #[test]
 fn read_waits_for_commands_of_earlier_leaders() {
     for reads in [ReadMode::Confirm, ReadMode::Lease] {
-        let mut node = TestNode::new(MultiPaxosConfig { reads, ..five_node_config() });
+        let mut node = TestNode::new(MultiPaxosConfig {
+            reads,
+            ..five_node_config()
+        });
         node.expire_timer(Timer::Election);
-        let known = [Command::OpenSession, Command::Kv(new_write_command(1, 1, 7))];
-        let known =
-            [new_proposal(1, new_ballot(0, 1), known[0]), new_proposal(2, new_ballot(0, 1), known[1])];
+        let known = [
+            Command::OpenSession,
+            Command::Kv(new_write_command(1, 1, 7)),
+        ];
+        let known = [
+            new_proposal(1, new_ballot(0, 1), known[0]),
+            new_proposal(2, new_ballot(0, 1), known[1]),
+        ];
         node.receive_message(1, new_promise_message(new_ballot(1, 0), 0, &known));
         node.receive_message(2, new_promise_message(new_ballot(1, 0), 0, &[]));
         assert_eq!(node.send_request(0, READ), []);
@@ -81,9 +104,17 @@ fn read_waits_for_commands_of_earlier_leaders() {
 /// A later leader needs a phase-1 quorum, which intersects every phase-2 quorum.
 #[test]
 fn phase_2_quorum_confirms_reads() {
-    let quorums = QuorumSystem::Sizes { phase1: 4, phase2: 2 };
-    let mut node =
-        TestNode::start_as_elected_leader(MultiPaxosConfig { quorums, ..five_node_config() }, &[1, 2, 3]);
+    let quorums = QuorumSystem::Sizes {
+        phase1: 4,
+        phase2: 2,
+    };
+    let mut node = TestNode::start_as_elected_leader(
+        MultiPaxosConfig {
+            quorums,
+            ..five_node_config()
+        },
+        &[1, 2, 3],
+    );
     assert_eq!(node.send_request(0, READ), []);
     assert_eq!(acknowledge_read_round(&mut node, 4, 2), [NO_VALUE]);
 }
@@ -94,24 +125,37 @@ fn former_leader_redirects_pending_reads() {
     node.send_request(0, READ);
     node.send_request(1, READ);
     node.receive_message(3, new_prepare_message(new_ballot(2, 3), 0));
-    assert_eq!(node.host.replies, [KvResponse::NotLeader { leader: None }; 2]);
+    assert_eq!(
+        node.host.replies,
+        [KvResponse::NotLeader { leader: None }; 2]
+    );
 }
 
 #[test]
 fn reads_can_become_log_entries() {
     let mut node = TestNode::start_as_elected_leader(
-        MultiPaxosConfig { reads: ReadMode::Slot, ..five_node_config() },
+        MultiPaxosConfig {
+            reads: ReadMode::Slot,
+            ..five_node_config()
+        },
         &[1, 2],
     );
     assert_eq!(node.send_request(0, READ), []);
-    assert_eq!(node.list_proposals_sent_to(1), [(1, vec![Command::Read { key: 0 }])]);
+    assert_eq!(
+        node.list_proposals_sent_to(1),
+        [(1, vec![Command::Read { key: 0 }])]
+    );
     (1..5).for_each(|from| assert_eq!(acknowledge_read_round(&mut node, from, 9), []));
     node.receive_acceptances(&[1, 2, 3], 1, 1);
     assert_eq!(node.host.replies, [NO_VALUE]);
 }
 
 fn lease_config() -> MultiPaxosConfig {
-    MultiPaxosConfig { reads: ReadMode::Lease, drift_bound_ppm: 200_000, ..five_node_config() }
+    MultiPaxosConfig {
+        reads: ReadMode::Lease,
+        drift_bound_ppm: 200_000,
+        ..five_node_config()
+    }
 }
 
 /// *Paxos Made Live*, §5.2: the clocks of acceptors may run faster than the leader's clock.
@@ -121,7 +165,11 @@ fn drift_bound_shortens_the_lease() {
     node.set_time_ms(1_000);
     node.expire_timer(Timer::Heartbeat);
     node.set_time_ms(1_040);
-    assert_eq!(node.send_request(0, READ), [], "no acceptor has acknowledged a round");
+    assert_eq!(
+        node.send_request(0, READ),
+        [],
+        "no acceptor has acknowledged a round"
+    );
     acknowledge_read_round(&mut node, 1, 2);
     assert_eq!(
         acknowledge_read_round(&mut node, 2, 2),
@@ -131,7 +179,11 @@ fn drift_bound_shortens_the_lease() {
     node.set_time_ms(1_099);
     assert_eq!(node.send_request(1, READ), [NO_VALUE]);
     node.set_time_ms(1_100);
-    assert_eq!(node.send_request(2, READ), [], "150 ms * 0.8 / 1.2 after the heartbeat");
+    assert_eq!(
+        node.send_request(2, READ),
+        [],
+        "150 ms * 0.8 / 1.2 after the heartbeat"
+    );
 }
 
 #[test]
@@ -143,7 +195,11 @@ fn acceptor_promises_no_other_ballot_during_a_lease() {
     node.set_time_ms(1_000);
     node.receive_message(1, new_accept_message(new_ballot(1, 1), 0, &[], 0));
     node.set_time_ms(1_149);
-    assert_eq!(request_promise(&mut node), [], "the acceptor does not respond");
+    assert_eq!(
+        request_promise(&mut node),
+        [],
+        "the acceptor does not respond"
+    );
     assert_eq!(node.paxos.promised, new_ballot(1, 1));
     node.set_time_ms(1_150);
     assert_eq!(request_promise(&mut node), promised);
@@ -154,11 +210,17 @@ fn acceptor_promises_no_other_ballot_during_a_lease() {
 
 #[test]
 fn restarted_acceptor_respects_an_earlier_lease() {
-    let request_promise =
-        |node: &mut TestNode| node.receive_message(2, new_prepare_message(new_ballot(9, 2), 0)).len();
+    let request_promise = |node: &mut TestNode| {
+        node.receive_message(2, new_prepare_message(new_ballot(9, 2), 0))
+            .len()
+    };
     let mut node = TestNode::start_node_from_disk(lease_config(), BootKind::Restart, Vec::new());
     node.set_time_ms(149);
-    assert_eq!(request_promise(&mut node), 0, "the acceptor may have granted a lease just before the crash");
+    assert_eq!(
+        request_promise(&mut node),
+        0,
+        "the acceptor may have granted a lease just before the crash"
+    );
     node.set_time_ms(150);
     assert_eq!(request_promise(&mut node), 1);
     // A node that starts for the first time has granted no lease.
@@ -167,16 +229,29 @@ fn restarted_acceptor_respects_an_earlier_lease() {
 
 #[test]
 fn stale_read_sends_no_messages() {
-    let stale = || MultiPaxosConfig { reads: ReadMode::Stale, ..five_node_config() };
-    for mut node in [TestNode::start_as_elected_leader(stale(), &[1, 2]), TestNode::new(stale())] {
+    let stale = || MultiPaxosConfig {
+        reads: ReadMode::Stale,
+        ..five_node_config()
+    };
+    for mut node in [
+        TestNode::start_as_elected_leader(stale(), &[1, 2]),
+        TestNode::new(stale()),
+    ] {
         assert_eq!(node.send_request(0, READ), [NO_VALUE]);
         assert_eq!(node.host.sent, []);
     }
-    let mut spare = TestNode::new(MultiPaxosConfig { members: 0, ..stale() });
-    assert_eq!(spare.send_request(0, READ), [KvResponse::NotLeader { leader: None }]);
+    let mut spare = TestNode::new(MultiPaxosConfig {
+        members: 0,
+        ..stale()
+    });
+    assert_eq!(
+        spare.send_request(0, READ),
+        [KvResponse::NotLeader { leader: None }]
+    );
 }
 
-/// A node that has granted a lease must not campaign: its promise of a new ballot would break the lease.
+/// A node that has granted a lease must not campaign: its promise of a new ballot would break the
+/// lease.
 #[test]
 fn campaign_command_does_not_break_a_lease() {
     let mut node = TestNode::new(lease_config());

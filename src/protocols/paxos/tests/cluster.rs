@@ -11,9 +11,16 @@ struct Cluster {
 
 impl Cluster {
     fn new(config: PaxosConfig, seed: u64) -> Self {
-        let nodes = (0..config.nodes).map(|id| TestNode::new(config, id)).collect();
+        let nodes = (0..config.nodes)
+            .map(|id| TestNode::new(config, id))
+            .collect();
         let random = RandomStream::new(Seed(seed), RandomStreamId::Weather);
-        Cluster { nodes, in_flight: Vec::new(), random, proposed: Vec::new() }
+        Cluster {
+            nodes,
+            in_flight: Vec::new(),
+            random,
+            proposed: Vec::new(),
+        }
     }
 
     fn draw_random_number_below(&mut self, count: usize) -> usize {
@@ -22,7 +29,10 @@ impl Cluster {
 
     fn collect_sent_messages(&mut self, id: usize) {
         let sent = std::mem::take(&mut self.nodes[id].host.sent);
-        self.in_flight.extend(sent.into_iter().map(|(to, message)| (NodeId(id as u32), to, message)));
+        self.in_flight.extend(
+            sent.into_iter()
+                .map(|(to, message)| (NodeId(id as u32), to, message)),
+        );
     }
 
     fn propose_value(&mut self, id: usize, value: i64) {
@@ -42,8 +52,11 @@ impl Cluster {
             return;
         }
         let index = self.draw_random_number_below(self.in_flight.len());
-        let (from, to, message) =
-            if duplicate { self.in_flight[index] } else { self.in_flight.swap_remove(index) };
+        let (from, to, message) = if duplicate {
+            self.in_flight[index]
+        } else {
+            self.in_flight.swap_remove(index)
+        };
         self.nodes[to.index()].receive_message(from.0, message);
         self.collect_sent_messages(to.index());
     }
@@ -55,11 +68,14 @@ impl Cluster {
     }
 
     fn list_decided_values(&self) -> Vec<i64> {
-        self.nodes.iter().filter_map(TestNode::decided_value).collect()
+        self.nodes
+            .iter()
+            .filter_map(TestNode::decided_value)
+            .collect()
     }
 
-    /// Returns every value that any node reported as decided. The run ends at the second value, because an
-    /// assertion fails if a node learns both values.
+    /// Returns every value that any node reported as decided. The run ends at the second value,
+    /// because an assertion fails if a node learns both values.
     fn run_random_steps(&mut self, steps: usize) -> Vec<i64> {
         let mut decided = Vec::new();
         for step in 0..steps {
@@ -82,15 +98,19 @@ impl Cluster {
                 break;
             }
         }
-        assert!(decided.iter().all(|value| self.proposed.contains(value)), "a decided value was proposed");
+        assert!(
+            decided.iter().all(|value| self.proposed.contains(value)),
+            "a decided value was proposed"
+        );
         decided
     }
 }
 
 /// Returns how many runs decided at least one value, and how many decided at least two values.
 fn count_runs_with_decisions(config: PaxosConfig, count: u64) -> (usize, usize) {
-    let decided: Vec<usize> =
-        (0..count).map(|seed| Cluster::new(config, seed).run_random_steps(400).len()).collect();
+    let decided: Vec<usize> = (0..count)
+        .map(|seed| Cluster::new(config, seed).run_random_steps(400).len())
+        .collect();
     let with = |least: usize| decided.iter().filter(|count| **count >= least).count();
     (with(1), with(2))
 }
@@ -98,8 +118,13 @@ fn count_runs_with_decisions(config: PaxosConfig, count: u64) -> (usize, usize) 
 #[test]
 fn nodes_agree_on_one_decision() {
     for learning in [VoteReceivers::All, VoteReceivers::Proposer] {
-        let (decided, twice) =
-            count_runs_with_decisions(PaxosConfig { learning, ..five_node_config() }, 2_000);
+        let (decided, twice) = count_runs_with_decisions(
+            PaxosConfig {
+                learning,
+                ..five_node_config()
+            },
+            2_000,
+        );
         assert_eq!(twice, 0);
         assert!(decided > 1_000, "{decided}");
     }
@@ -114,7 +139,10 @@ fn random_runs_find_planted_bugs() {
         Bug::MixesBallots,
         Bug::QuorumsDoNotMeet,
     ] {
-        assert!(count_runs_with_decisions(config_with_planted_bug(bug), 4_000).1 > 0, "{bug:?}");
+        assert!(
+            count_runs_with_decisions(config_with_planted_bug(bug), 4_000).1 > 0,
+            "{bug:?}"
+        );
     }
 }
 
@@ -125,7 +153,8 @@ fn competing_proposers_reach_a_decision() {
         let mut cluster = Cluster::new(five_node_config(), seed);
         let mut due = [0; 5];
         for (id, node) in cluster.nodes.iter_mut().enumerate() {
-            node.host.random = RandomStream::new(Seed(seed * 5 + id as u64), RandomStreamId::Weather);
+            node.host.random =
+                RandomStream::new(Seed(seed * 5 + id as u64), RandomStreamId::Weather);
         }
         (0..5).for_each(|id| cluster.propose_value(id, id as i64));
         let mut rounds = 0;

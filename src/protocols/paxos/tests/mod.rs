@@ -5,8 +5,8 @@ mod cluster;
 use super::*;
 use crate::base::keys::Settings;
 use crate::base::{
-    ClientId, Damaged, DiskError, Draw, JournalId, NodeId, RandomStream, RandomStreamId, Seed, SimDuration,
-    SimTime, Ticket,
+    ClientId, Damaged, DiskError, Draw, JournalId, NodeId, RandomStream, RandomStreamId, Seed,
+    SimDuration, SimTime, Ticket,
 };
 use crate::monitor::SlotEvent;
 use crate::process::{Boot, BootKind, Process, ProcessHost, RequestId, SendTiming};
@@ -81,14 +81,23 @@ struct TestNode {
 const INSTANCE: InstanceId = 7;
 
 impl TestNode {
-    fn start_node(config: PaxosConfig, id: u32, kind: BootKind, records: Vec<DiskRecord>) -> TestNode {
+    fn start_node(
+        config: PaxosConfig,
+        id: u32,
+        kind: BootKind,
+        records: Vec<DiskRecord>,
+    ) -> TestNode {
         let mut host = RecordingHost::new(NodeId(id));
         host.journal.clone_from(&records);
         let durable = records.len() as u64;
         let records = records.into_iter().map(Ok).collect();
         let boot = Boot::new(kind, 1, vec![(JournalId(0), records)]);
         let paxos = Paxos::start(&config, boot, &mut host);
-        TestNode { paxos, host, durable }
+        TestNode {
+            paxos,
+            host,
+            durable,
+        }
     }
 
     fn new(config: PaxosConfig, id: u32) -> TestNode {
@@ -110,15 +119,20 @@ impl TestNode {
     fn fire_timer(&mut self) -> Vec<Message> {
         self.host.sent.clear();
         self.host.timers.clear();
-        self.paxos.on_timer(Timer::Proposal(INSTANCE), &mut self.host);
+        self.paxos
+            .on_timer(Timer::Proposal(INSTANCE), &mut self.host);
         self.sync_disk();
         self.list_sent_messages()
     }
 
     fn send_request(&mut self, client: u32, value: i64) -> Vec<Message> {
         self.host.sent.clear();
-        let request = PaxosRequest::Propose { instance: INSTANCE, value };
-        self.paxos.on_request(ClientId(client), RequestId(0), request, &mut self.host);
+        let request = PaxosRequest::Propose {
+            instance: INSTANCE,
+            value,
+        };
+        self.paxos
+            .on_request(ClientId(client), RequestId(0), request, &mut self.host);
         self.sync_disk();
         self.list_sent_messages()
     }
@@ -126,7 +140,8 @@ impl TestNode {
     fn sync_disk(&mut self) {
         while self.durable < self.host.journal.len() as u64 {
             self.durable += 1;
-            self.paxos.on_durable(Ticket(self.durable - 1), Ok(()), &mut self.host);
+            self.paxos
+                .on_durable(Ticket(self.durable - 1), Ok(()), &mut self.host);
         }
     }
 
@@ -144,7 +159,10 @@ fn five_node_config() -> PaxosConfig {
 }
 
 fn config_with_planted_bug(bug: Bug) -> PaxosConfig {
-    PaxosConfig { bugs: PaxosBugs::from_bug(bug), ..five_node_config() }
+    PaxosConfig {
+        bugs: PaxosBugs::from_bug(bug),
+        ..five_node_config()
+    }
 }
 
 fn new_ballot(round: u64, node: u32) -> Ballot {
@@ -152,27 +170,49 @@ fn new_ballot(round: u64, node: u32) -> Ballot {
 }
 
 fn new_prepare_message(ballot: Ballot) -> Message {
-    Message::Prepare { instance: INSTANCE, ballot }
+    Message::Prepare {
+        instance: INSTANCE,
+        ballot,
+    }
 }
 
 fn new_promise_message(ballot: Ballot, accepted: Option<(Ballot, i64)>) -> Message {
-    Message::Promise { instance: INSTANCE, ballot, accepted }
+    Message::Promise {
+        instance: INSTANCE,
+        ballot,
+        accepted,
+    }
 }
 
 fn new_accept_message(ballot: Ballot, value: i64) -> Message {
-    Message::Accept { instance: INSTANCE, ballot, value }
+    Message::Accept {
+        instance: INSTANCE,
+        ballot,
+        value,
+    }
 }
 
 fn new_accepted_message(ballot: Ballot, value: i64) -> Message {
-    Message::Accepted { instance: INSTANCE, ballot, value }
+    Message::Accepted {
+        instance: INSTANCE,
+        ballot,
+        value,
+    }
 }
 
 fn new_nack_message(ballot: Ballot, promised: Ballot) -> Message {
-    Message::Nack { instance: INSTANCE, ballot, promised }
+    Message::Nack {
+        instance: INSTANCE,
+        ballot,
+        promised,
+    }
 }
 
 fn new_learn_message(value: i64) -> Message {
-    Message::Learn { instance: INSTANCE, value }
+    Message::Learn {
+        instance: INSTANCE,
+        value,
+    }
 }
 
 #[test]
@@ -197,7 +237,10 @@ fn acceptor_promises_only_higher_ballots() {
     );
     assert_eq!(
         node.receive_message(2, new_prepare_message(new_ballot(2, 2))),
-        [new_promise_message(new_ballot(2, 2), Some((new_ballot(2, 1), 5)))]
+        [new_promise_message(
+            new_ballot(2, 2),
+            Some((new_ballot(2, 1), 5))
+        )]
     );
     assert_eq!(
         node.receive_message(1, new_accept_message(new_ballot(2, 1), 5)),
@@ -210,9 +253,15 @@ fn acceptor_promises_only_higher_ballots() {
 fn acceptor_promises_each_ballot_that_it_accepts() {
     let mut node = TestNode::new(five_node_config(), 0);
     node.receive_message(1, new_accept_message(new_ballot(4, 1), 5));
-    for mut node in
-        [TestNode::start_node(five_node_config(), 0, BootKind::Restart, node.host.journal.clone()), node]
-    {
+    for mut node in [
+        TestNode::start_node(
+            five_node_config(),
+            0,
+            BootKind::Restart,
+            node.host.journal.clone(),
+        ),
+        node,
+    ] {
         assert_eq!(
             node.receive_message(2, new_prepare_message(new_ballot(3, 2))),
             [new_nack_message(new_ballot(3, 2), new_ballot(4, 1))]
@@ -233,28 +282,44 @@ fn acceptor_repeats_a_lost_acceptance() {
         [new_accepted_message(new_ballot(1, 1), 5)]
     );
     assert_eq!(node.host.sent[0].0, NodeId(1));
-    assert_eq!(node.host.journal.len(), 1, "a repeated acceptance needs no record");
+    assert_eq!(
+        node.host.journal.len(),
+        1,
+        "a repeated acceptance needs no record"
+    );
 }
 
 #[test]
 fn paxos_instances_are_independent() {
     let mut node = TestNode::new(five_node_config(), 0);
     node.receive_message(1, new_prepare_message(new_ballot(9, 1)));
-    let other = Message::Prepare { instance: INSTANCE + 1, ballot: new_ballot(1, 2) };
-    let promised = Message::Promise { instance: INSTANCE + 1, ballot: new_ballot(1, 2), accepted: None };
+    let other = Message::Prepare {
+        instance: INSTANCE + 1,
+        ballot: new_ballot(1, 2),
+    };
+    let promised = Message::Promise {
+        instance: INSTANCE + 1,
+        ballot: new_ballot(1, 2),
+        accepted: None,
+    };
     assert_eq!(node.receive_message(2, other), [promised]);
 }
 
 #[test]
 fn promises_survive_a_restart() {
-    for (config, kept) in
-        [(five_node_config(), true), (config_with_planted_bug(Bug::PromiseNotPersisted), false)]
-    {
+    for (config, kept) in [
+        (five_node_config(), true),
+        (config_with_planted_bug(Bug::PromiseNotPersisted), false),
+    ] {
         let mut node = TestNode::new(config, 0);
         node.receive_message(1, new_prepare_message(new_ballot(5, 1)));
         let mut node = node.restart_node();
         let answer = node.receive_message(2, new_accept_message(new_ballot(4, 2), 6));
-        assert_eq!(answer == [new_nack_message(new_ballot(4, 2), new_ballot(5, 1))], kept, "{answer:?}");
+        assert_eq!(
+            answer == [new_nack_message(new_ballot(4, 2), new_ballot(5, 1))],
+            kept,
+            "{answer:?}"
+        );
     }
 }
 
@@ -270,7 +335,13 @@ fn planted_bug_accepts_ballots_below_the_promise() {
 
 #[test]
 fn acceptor_informs_only_the_proposer_if_configured() {
-    let mut node = TestNode::new(PaxosConfig { learning: VoteReceivers::Proposer, ..five_node_config() }, 0);
+    let mut node = TestNode::new(
+        PaxosConfig {
+            learning: VoteReceivers::Proposer,
+            ..five_node_config()
+        },
+        0,
+    );
     assert_eq!(
         node.receive_message(1, new_accept_message(new_ballot(1, 1), 5)),
         [new_accepted_message(new_ballot(1, 1), 5)]
@@ -281,7 +352,10 @@ fn acceptor_informs_only_the_proposer_if_configured() {
 /// Returns a proposer and its ballot, which only the proposer's own acceptor has promised.
 fn start_proposer() -> (TestNode, Ballot) {
     let mut node = TestNode::new(five_node_config(), 0);
-    assert_eq!(node.send_request(0, 4), vec![new_prepare_message(new_ballot(1, 0)); 4]);
+    assert_eq!(
+        node.send_request(0, 4),
+        vec![new_prepare_message(new_ballot(1, 0)); 4]
+    );
     (node, new_ballot(1, 0))
 }
 
@@ -296,25 +370,38 @@ fn proposer_proposes_the_value_of_its_client() {
     );
     let sent = node.receive_message(2, new_promise_message(mine, None));
     assert_eq!(sent[..4], [new_accept_message(mine, 4); 4]);
-    assert_eq!(sent[4..], [new_accepted_message(mine, 4); 4], "the node's own vote");
+    assert_eq!(
+        sent[4..],
+        [new_accepted_message(mine, 4); 4],
+        "the node's own vote"
+    );
     assert_eq!(node.paxos.leads(), Some(mine.0));
     node.receive_message(1, new_accepted_message(mine, 4));
     assert_eq!((node.decided_value(), node.host.replies.len()), (None, 0));
     node.receive_message(3, new_accepted_message(mine, 4));
-    assert_eq!((node.decided_value(), &node.host.replies[..]), (Some(4), &[PaxosResponse::Decided(4)][..]));
+    assert_eq!(
+        (node.decided_value(), &node.host.replies[..]),
+        (Some(4), &[PaxosResponse::Decided(4)][..])
+    );
     assert_eq!((&node.host.timers[..], node.paxos.leads()), (&[][..], None));
 }
 
-/// The value 8 has the higher ballot, so only this value may already have been chosen (*Paxos Made Simple*, §2.2,
-/// P2c).
+/// The value 8 has the higher ballot, so only this value may already have been chosen (*Paxos Made
+/// Simple*, §2.2, P2c).
 #[test]
 fn proposer_adopts_the_value_of_the_highest_ballot() {
-    for (config, adopted) in [(five_node_config(), 8), (config_with_planted_bug(Bug::AdoptsFirstValue), 6)] {
+    for (config, adopted) in [
+        (five_node_config(), 8),
+        (config_with_planted_bug(Bug::AdoptsFirstValue), 6),
+    ] {
         let mut node = TestNode::new(config, 0);
         node.receive_message(4, new_prepare_message(new_ballot(6, 4)));
         node.send_request(0, 4);
         let mine = new_ballot(7, 0);
-        assert_eq!(node.receive_message(1, new_promise_message(mine, Some((new_ballot(1, 3), 6)))), []);
+        assert_eq!(
+            node.receive_message(1, new_promise_message(mine, Some((new_ballot(1, 3), 6)))),
+            []
+        );
         let sent = node.receive_message(2, new_promise_message(mine, Some((new_ballot(2, 1), 8))));
         assert_eq!(sent[0], new_accept_message(mine, adopted));
     }
@@ -335,13 +422,26 @@ fn proposer_adopts_the_value_that_it_accepted() {
 #[test]
 fn new_ballots_exceed_all_known_ballots() {
     let (mut node, mine) = start_proposer();
-    assert_eq!(node.receive_message(1, new_nack_message(mine, new_ballot(6, 3))), []);
-    assert_eq!(node.fire_timer(), vec![new_prepare_message(new_ballot(7, 0)); 4]);
+    assert_eq!(
+        node.receive_message(1, new_nack_message(mine, new_ballot(6, 3))),
+        []
+    );
+    assert_eq!(
+        node.fire_timer(),
+        vec![new_prepare_message(new_ballot(7, 0)); 4]
+    );
     for from in [1, 2, 3] {
-        assert_eq!(node.receive_message(from, new_promise_message(mine, None)), []);
+        assert_eq!(
+            node.receive_message(from, new_promise_message(mine, None)),
+            []
+        );
     }
     node.receive_message(2, new_nack_message(mine, new_ballot(9, 3)));
-    assert!(node.fire_timer().iter().all(|sent| *sent == new_prepare_message(new_ballot(7, 0))));
+    assert!(
+        node.fire_timer()
+            .iter()
+            .all(|sent| *sent == new_prepare_message(new_ballot(7, 0)))
+    );
 }
 
 /// A proposer that reuses a ballot could propose two values in the same ballot.
@@ -349,7 +449,10 @@ fn new_ballots_exceed_all_known_ballots() {
 fn restarted_proposer_reuses_no_ballot() {
     for (config, next) in [
         (five_node_config(), new_ballot(3, 0)),
-        (config_with_planted_bug(Bug::ReusesBallots), new_ballot(1, 0)),
+        (
+            config_with_planted_bug(Bug::ReusesBallots),
+            new_ballot(1, 0),
+        ),
     ] {
         let mut node = TestNode::new(config, 0);
         node.send_request(0, 4);
@@ -370,10 +473,16 @@ fn restarted_proposer_reuses_no_ballot() {
 fn planted_bug_reuses_the_promised_ballot() {
     let mut node = TestNode::new(config_with_planted_bug(Bug::ReusesBallots), 0);
     node.send_request(0, 4);
-    assert_eq!(node.restart_node().send_request(1, 5), vec![new_prepare_message(new_ballot(1, 0)); 4]);
+    assert_eq!(
+        node.restart_node().send_request(1, 5),
+        vec![new_prepare_message(new_ballot(1, 0)); 4]
+    );
     let mut node = TestNode::new(five_node_config(), 0);
     node.send_request(0, 4);
-    assert_eq!(node.restart_node().send_request(1, 5), vec![new_prepare_message(new_ballot(2, 0)); 4]);
+    assert_eq!(
+        node.restart_node().send_request(1, 5),
+        vec![new_prepare_message(new_ballot(2, 0)); 4]
+    );
 }
 
 #[test]
@@ -384,8 +493,10 @@ fn ballots_of_a_proposer_always_increase() {
         for (kind, round, other) in steps {
             let theirs = new_ballot(u64::from(round) + 1, u32::from(other % 5));
             let sent = match kind % 4 {
-                0 => node
-                    .receive_message(1, new_nack_message(used.last().copied().unwrap_or_default(), theirs)),
+                0 => node.receive_message(
+                    1,
+                    new_nack_message(used.last().copied().unwrap_or_default(), theirs),
+                ),
                 1 => node.receive_message(theirs.owner().unwrap().0, new_prepare_message(theirs)),
                 2 => {
                     node = node.restart_node();
@@ -398,11 +509,17 @@ fn ballots_of_a_proposer_always_increase() {
                 Message::Prepare { ballot, .. } => Some(*ballot),
                 _ => None,
             });
-            used.extend(prepared.next().filter(|ballot| used.last() != Some(ballot) || kind % 4 == 2));
+            used.extend(
+                prepared
+                    .next()
+                    .filter(|ballot| used.last() != Some(ballot) || kind % 4 == 2),
+            );
         }
         used.windows(2).all(|two| two[0] < two[1])
     }
-    quickcheck::QuickCheck::new().tests(1_000).quickcheck(ballots_increase as fn(Vec<(u8, u8, u8)>) -> bool);
+    quickcheck::QuickCheck::new()
+        .tests(1_000)
+        .quickcheck(ballots_increase as fn(Vec<(u8, u8, u8)>) -> bool);
 }
 
 #[test]
@@ -413,7 +530,14 @@ fn proposer_resends_requests_to_silent_acceptors() {
     node.receive_message(2, new_promise_message(mine, None));
     node.receive_message(2, new_accepted_message(mine, 4));
     assert_eq!(node.fire_timer(), vec![new_accept_message(mine, 4); 3]);
-    assert_eq!(node.host.sent.iter().map(|(to, _)| to.0).collect::<Vec<_>>(), [1, 3, 4]);
+    assert_eq!(
+        node.host
+            .sent
+            .iter()
+            .map(|(to, _)| to.0)
+            .collect::<Vec<_>>(),
+        [1, 3, 4]
+    );
 }
 
 #[test]
@@ -430,7 +554,11 @@ fn retry_interval_doubles_up_to_its_maximum() {
     assert_eq!(waits(&mut node), doubling);
     node.receive_message(1, new_promise_message(mine, None));
     node.receive_message(2, new_promise_message(mine, None));
-    assert_eq!(node.host.after, SimDuration::from_ms(50), "phase 2 starts with the initial interval");
+    assert_eq!(
+        node.host.after,
+        SimDuration::from_ms(50),
+        "phase 2 starts with the initial interval"
+    );
     assert_eq!(waits(&mut node), doubling);
 }
 
@@ -449,10 +577,19 @@ fn progress_of_another_ballot_restarts_the_back_off() {
     );
     assert!(sets_its_timer(&mut node, new_nack_message(mine, theirs)));
     assert!(sets_its_timer(&mut node, new_prepare_message(theirs)));
-    assert!(!sets_its_timer(&mut node, new_prepare_message(theirs)), "a repeated message");
+    assert!(
+        !sets_its_timer(&mut node, new_prepare_message(theirs)),
+        "a repeated message"
+    );
     assert!(sets_its_timer(&mut node, new_accept_message(theirs, 4)));
-    assert!(!sets_its_timer(&mut node, new_accept_message(theirs, 4)), "a repeated message");
-    assert_eq!(node.fire_timer()[0], new_prepare_message(theirs.next_ballot_for_node(NodeId(0))));
+    assert!(
+        !sets_its_timer(&mut node, new_accept_message(theirs, 4)),
+        "a repeated message"
+    );
+    assert_eq!(
+        node.fire_timer()[0],
+        new_prepare_message(theirs.next_ballot_for_node(NodeId(0)))
+    );
 }
 
 #[test]
@@ -535,12 +672,27 @@ fn concurrent_requests_share_one_proposal() {
 
 #[test]
 fn non_proposers_redirect_clients() {
-    let mut node = TestNode::new(PaxosConfig { proposers: 2, ..five_node_config() }, 3);
+    let mut node = TestNode::new(
+        PaxosConfig {
+            proposers: 2,
+            ..five_node_config()
+        },
+        3,
+    );
     assert_eq!(node.send_request(5, 4), []);
-    assert_eq!(node.host.replies, [PaxosResponse::NotProposer { proposer: NodeId(1) }]);
+    assert_eq!(
+        node.host.replies,
+        [PaxosResponse::NotProposer {
+            proposer: NodeId(1)
+        }]
+    );
     node.receive_message(1, new_learn_message(6));
     node.send_request(5, 4);
-    assert_eq!(node.host.replies[1..], [PaxosResponse::Decided(6)], "every node can report a decision");
+    assert_eq!(
+        node.host.replies[1..],
+        [PaxosResponse::Decided(6)],
+        "every node can report a decision"
+    );
 }
 
 #[test]
@@ -556,9 +708,10 @@ fn quorum_in_one_ballot_decides_on_a_value() {
 
 #[test]
 fn votes_of_different_ballots_count_separately() {
-    for (config, decided) in
-        [(five_node_config(), None), (config_with_planted_bug(Bug::MixesBallots), Some(9))]
-    {
+    for (config, decided) in [
+        (five_node_config(), None),
+        (config_with_planted_bug(Bug::MixesBallots), Some(9)),
+    ] {
         let mut node = TestNode::new(config, 0);
         node.receive_message(1, new_accepted_message(new_ballot(1, 1), 8));
         node.receive_message(2, new_accepted_message(new_ballot(2, 2), 9));
@@ -594,8 +747,14 @@ fn own_vote_is_counted_after_its_write_is_durable() {
 fn learner_responds_to_proposers_with_the_decision() {
     let mut node = TestNode::new(five_node_config(), 0);
     node.receive_message(1, new_learn_message(8));
-    assert_eq!(node.receive_message(2, new_prepare_message(new_ballot(9, 2))), [new_learn_message(8)]);
-    assert_eq!(node.receive_message(2, new_accept_message(new_ballot(9, 2), 5)), [new_learn_message(8)]);
+    assert_eq!(
+        node.receive_message(2, new_prepare_message(new_ballot(9, 2))),
+        [new_learn_message(8)]
+    );
+    assert_eq!(
+        node.receive_message(2, new_accept_message(new_ballot(9, 2), 5)),
+        [new_learn_message(8)]
+    );
     node.send_request(0, 4);
     assert_eq!(node.host.replies, [PaxosResponse::Decided(8)]);
 }
@@ -605,9 +764,11 @@ fn learner_responds_to_proposers_with_the_decision() {
 #[should_panic(expected = "an instance decides one value")]
 fn votes_of_mixed_ballots_decide_a_second_value() {
     let mut node = TestNode::new(config_with_planted_bug(Bug::MixesBallots), 0);
-    for (from, ballot, value) in
-        [(1, new_ballot(1, 1), 8), (3, new_ballot(1, 1), 8), (2, new_ballot(2, 2), 9)]
-    {
+    for (from, ballot, value) in [
+        (1, new_ballot(1, 1), 8),
+        (3, new_ballot(1, 1), 8),
+        (2, new_ballot(2, 2), 9),
+    ] {
         node.receive_message(from, new_accepted_message(ballot, value));
     }
     node.receive_message(4, new_learn_message(8));
@@ -626,14 +787,20 @@ fn too_small_quorums_decide_a_second_value() {
 
 #[test]
 fn proposer_informs_other_learners_if_configured() {
-    let config = PaxosConfig { learning: VoteReceivers::Proposer, ..five_node_config() };
+    let config = PaxosConfig {
+        learning: VoteReceivers::Proposer,
+        ..five_node_config()
+    };
     let mut node = TestNode::new(config, 0);
     node.send_request(0, 4);
     let mine = new_ballot(1, 0);
     node.receive_message(1, new_promise_message(mine, None));
     node.receive_message(2, new_promise_message(mine, None));
     node.receive_message(1, new_accepted_message(mine, 4));
-    assert_eq!(node.receive_message(2, new_accepted_message(mine, 4)), vec![new_learn_message(4); 4]);
+    assert_eq!(
+        node.receive_message(2, new_accepted_message(mine, 4)),
+        vec![new_learn_message(4); 4]
+    );
 }
 
 #[test]
@@ -647,23 +814,39 @@ fn decisions_need_quorums_of_both_phases() {
     let mine = new_ballot(1, 0);
     assert_eq!(node.receive_message(1, new_promise_message(mine, None)), []);
     assert_eq!(node.receive_message(2, new_promise_message(mine, None)), []);
-    assert_eq!(node.receive_message(3, new_promise_message(mine, None))[0], new_accept_message(mine, 4));
+    assert_eq!(
+        node.receive_message(3, new_promise_message(mine, None))[0],
+        new_accept_message(mine, 4)
+    );
     node.receive_message(1, new_accepted_message(mine, 4));
     assert_eq!(node.decided_value(), Some(4));
     let mut node = TestNode::new(sizes(1, 5), 0);
-    assert_eq!(node.send_request(0, 4)[4..8], [new_accept_message(mine, 4); 4]);
+    assert_eq!(
+        node.send_request(0, 4)[4..8],
+        [new_accept_message(mine, 4); 4]
+    );
     (1..4).for_each(|from| drop(node.receive_message(from, new_accepted_message(mine, 4))));
     assert_eq!(node.decided_value(), None);
     node.receive_message(4, new_accepted_message(mine, 4));
     assert_eq!(node.decided_value(), Some(4));
     // The first row of the grid contains nodes 0 to 2, and the second row contains nodes 3 to 5.
-    let grid = PaxosConfig { nodes: 6, quorums: QuorumSystem::Grid { rows: 2 }, ..five_node_config() };
+    let grid = PaxosConfig {
+        nodes: 6,
+        quorums: QuorumSystem::Grid { rows: 2 },
+        ..five_node_config()
+    };
     let mut node = TestNode::new(grid, 0);
     node.send_request(0, 4);
     for from in [1, 3, 4] {
-        assert_eq!(node.receive_message(from, new_promise_message(mine, None)), []);
+        assert_eq!(
+            node.receive_message(from, new_promise_message(mine, None)),
+            []
+        );
     }
-    assert_eq!(node.receive_message(2, new_promise_message(mine, None))[0], new_accept_message(mine, 4));
+    assert_eq!(
+        node.receive_message(2, new_promise_message(mine, None))[0],
+        new_accept_message(mine, 4)
+    );
     node.receive_message(1, new_accepted_message(mine, 4));
     assert_eq!(node.decided_value(), None);
     node.receive_message(3, new_accepted_message(mine, 4));
@@ -676,22 +859,42 @@ fn planted_bug_decides_with_too_small_quorums() {
     node.receive_message(1, new_accepted_message(new_ballot(1, 1), 8));
     assert_eq!(node.decided_value(), None);
     node.receive_message(2, new_accepted_message(new_ballot(1, 1), 8));
-    assert_eq!(node.decided_value(), Some(8), "phase 1 needs three of five acceptors");
+    assert_eq!(
+        node.decided_value(),
+        Some(8),
+        "phase 1 needs three of five acceptors"
+    );
 }
 
-fn start_node_with_records(config: PaxosConfig, records: Vec<Result<DiskRecord, Damaged>>) -> TestNode {
+fn start_node_with_records(
+    config: PaxosConfig,
+    records: Vec<Result<DiskRecord, Damaged>>,
+) -> TestNode {
     let mut host = RecordingHost::new(NodeId(0));
     let boot = Boot::new(BootKind::Restart, 1, vec![(JournalId(0), records)]);
     let paxos = Paxos::start(&config, boot, &mut host);
-    TestNode { paxos, host, durable: 0 }
+    TestNode {
+        paxos,
+        host,
+        durable: 0,
+    }
 }
 
-const PROMISE: DiskRecord = DiskRecord::Promised { instance: INSTANCE, ballot: Ballot::new(3, NodeId(1)) };
+const PROMISE: DiskRecord = DiskRecord::Promised {
+    instance: INSTANCE,
+    ballot: Ballot::new(3, NodeId(1)),
+};
 
 fn assert_node_ignores_messages(node: &mut TestNode) {
     assert!(!node.paxos.takes_part());
-    assert_eq!(node.receive_message(1, new_prepare_message(new_ballot(9, 1))), []);
-    assert_eq!(node.receive_message(1, new_accept_message(new_ballot(9, 1), 5)), []);
+    assert_eq!(
+        node.receive_message(1, new_prepare_message(new_ballot(9, 1))),
+        []
+    );
+    assert_eq!(
+        node.receive_message(1, new_accept_message(new_ballot(9, 1), 5)),
+        []
+    );
     assert_eq!(node.send_request(0, 4), []);
     assert_eq!(node.fire_timer(), []);
     node.receive_message(1, new_learn_message(5));
@@ -700,7 +903,8 @@ fn assert_node_ignores_messages(node: &mut TestNode) {
 
 #[test]
 fn torn_records_have_no_effect() {
-    let mut node = start_node_with_records(five_node_config(), vec![Ok(PROMISE), Err(Damaged::Torn)]);
+    let mut node =
+        start_node_with_records(five_node_config(), vec![Ok(PROMISE), Err(Damaged::Torn)]);
     assert_eq!(
         node.receive_message(2, new_prepare_message(new_ballot(2, 2))),
         [new_nack_message(new_ballot(2, 2), new_ballot(3, 1))]
@@ -717,8 +921,10 @@ fn node_with_a_corrupt_record_stops() {
         five_node_config(),
         vec![Ok(PROMISE), Err(Damaged::Corrupt)],
     ));
-    let mut node =
-        start_node_with_records(config_with_planted_bug(Bug::IgnoresDamage), vec![Err(Damaged::Corrupt)]);
+    let mut node = start_node_with_records(
+        config_with_planted_bug(Bug::IgnoresDamage),
+        vec![Err(Damaged::Corrupt)],
+    );
     assert_eq!(
         node.receive_message(2, new_prepare_message(new_ballot(2, 2))),
         [new_promise_message(new_ballot(2, 2), None)]
@@ -733,8 +939,12 @@ fn node_with_a_replaced_disk_stops() {
         BootKind::Replacement,
         Vec::new(),
     ));
-    let mut node =
-        TestNode::start_node(config_with_planted_bug(Bug::Amnesia), 0, BootKind::Replacement, Vec::new());
+    let mut node = TestNode::start_node(
+        config_with_planted_bug(Bug::Amnesia),
+        0,
+        BootKind::Replacement,
+        Vec::new(),
+    );
     assert_eq!(
         node.receive_message(2, new_prepare_message(new_ballot(2, 2))),
         [new_promise_message(new_ballot(2, 2), None)]
@@ -745,7 +955,11 @@ fn node_with_a_replaced_disk_stops() {
 fn failed_sync_stops_the_node() {
     for error in [DiskError::SyncFailed, DiskError::Full] {
         let mut node = TestNode::new(five_node_config(), 0);
-        node.paxos.on_message(NodeId(1), new_accept_message(new_ballot(1, 1), 5), &mut node.host);
+        node.paxos.on_message(
+            NodeId(1),
+            new_accept_message(new_ballot(1, 1), 5),
+            &mut node.host,
+        );
         node.paxos.on_durable(Ticket(0), Err(error), &mut node.host);
         node.durable = 1;
         assert_node_ignores_messages(&mut node);
@@ -754,9 +968,18 @@ fn failed_sync_stops_the_node() {
     for from in [1, 2] {
         node.receive_message(from, new_accepted_message(new_ballot(1, 1), 5));
     }
-    node.paxos.on_message(NodeId(1), new_accept_message(new_ballot(1, 1), 5), &mut node.host);
-    node.paxos.on_durable(Ticket(0), Err(DiskError::SyncFailed), &mut node.host);
-    assert_eq!(node.decided_value(), Some(5), "the planted bug counts the node's own vote");
+    node.paxos.on_message(
+        NodeId(1),
+        new_accept_message(new_ballot(1, 1), 5),
+        &mut node.host,
+    );
+    node.paxos
+        .on_durable(Ticket(0), Err(DiskError::SyncFailed), &mut node.host);
+    assert_eq!(
+        node.decided_value(),
+        Some(5),
+        "the planted bug counts the node's own vote"
+    );
 }
 
 #[test]
@@ -768,14 +991,30 @@ fn acceptor_recovers_its_state() {
     assert_eq!(node.decided_value(), None, "decisions are not persisted");
     assert_eq!(
         node.receive_message(2, new_prepare_message(new_ballot(4, 2))),
-        [new_promise_message(new_ballot(4, 2), Some((new_ballot(3, 1), 8)))]
+        [new_promise_message(
+            new_ballot(4, 2),
+            Some((new_ballot(3, 1), 8))
+        )]
     );
 }
 
 #[test]
 fn proposers_are_a_separate_electorate() {
-    assert!(TestNode::new(five_node_config(), 0).paxos.electorates().is_empty());
-    let node = TestNode::new(PaxosConfig { proposers: 1, ..five_node_config() }, 0);
-    let [all, proposers] = &node.paxos.electorates()[..] else { panic!("two sets") };
+    assert!(
+        TestNode::new(five_node_config(), 0)
+            .paxos
+            .electorates()
+            .is_empty()
+    );
+    let node = TestNode::new(
+        PaxosConfig {
+            proposers: 1,
+            ..five_node_config()
+        },
+        0,
+    );
+    let [all, proposers] = &node.paxos.electorates()[..] else {
+        panic!("two sets")
+    };
     assert_eq!((all.len(), &proposers[..]), (5, &[NodeId(0)][..]));
 }

@@ -13,10 +13,17 @@ use crate::replication::KvMachine;
 fn decoded_roles_equal_encoded_roles() {
     fn decoding_restores_roles(epoch: u16, revision: u32, primary: Option<u8>, set: u32) -> bool {
         let primary = primary.map(|node| NodeId(u32::from(node) % Assignment::MAX_REPLICAS));
-        let members = (0..Assignment::MAX_REPLICAS).filter(|node| set >> node & 1 == 1).map(NodeId);
+        let members = (0..Assignment::MAX_REPLICAS)
+            .filter(|node| set >> node & 1 == 1)
+            .map(NodeId);
         let revision = u64::from(revision) % (1 << REVISION_BITS);
         let epoch = Epoch(u64::from(epoch));
-        let one = Assignment { epoch, revision, primary, in_sync: members.collect() };
+        let one = Assignment {
+            epoch,
+            revision,
+            primary,
+            in_sync: members.collect(),
+        };
         one.encode_assignment() >= 0 && Assignment::decode_roles(one.encode_assignment()) == one
     }
     quickcheck::quickcheck(decoding_restores_roles as fn(u16, u32, Option<u8>, u32) -> bool);
@@ -26,10 +33,25 @@ fn decoded_roles_equal_encoded_roles() {
 fn epoch_and_revision_cannot_exceed_their_maximum() {
     let first = Assignment::initial_roles(3);
     assert!(first.is_below_version_limit());
-    assert!(!Assignment { revision: (1 << REVISION_BITS) - 1, ..first }.is_below_version_limit());
-    assert!(!Assignment { epoch: Epoch((1 << EPOCH_BITS) - 1), ..first }.is_below_version_limit());
+    assert!(
+        !Assignment {
+            revision: (1 << REVISION_BITS) - 1,
+            ..first
+        }
+        .is_below_version_limit()
+    );
+    assert!(
+        !Assignment {
+            epoch: Epoch((1 << EPOCH_BITS) - 1),
+            ..first
+        }
+        .is_below_version_limit()
+    );
     assert_eq!(first.with_next_epoch(None, first.in_sync).epoch, Epoch(2));
-    assert_eq!(first.with_next_revision(None, first.in_sync).epoch, Epoch(1));
+    assert_eq!(
+        first.with_next_revision(None, first.in_sync).epoch,
+        Epoch(1)
+    );
 }
 
 /// `Context` needs a process type, so the tests use a process that does nothing.
@@ -73,7 +95,13 @@ impl ProcessHost<IdleProcess> for RecordingHost {
         NodeId(0)
     }
     fn send_message(&mut self, to: NodeId, message: Message, _: SendTiming) {
-        let Message::Ask { request_id, request } = message else { panic!("{message:?}") };
+        let Message::Ask {
+            request_id,
+            request,
+        } = message
+        else {
+            panic!("{message:?}")
+        };
         self.requests.push((to.0, request_id, request));
     }
     fn reply(&mut self, _: ClientId, _: RequestId, _: KvResponse) {}
@@ -118,7 +146,10 @@ impl ClientNode {
     fn new() -> ClientNode {
         let supervisors = (3..6).map(NodeId).collect();
         let client = SupervisorClient::new(supervisors, SimDuration::from_ms(500), 1, 3);
-        ClientNode { client, host: RecordingHost::default() }
+        ClientNode {
+            client,
+            host: RecordingHost::default(),
+        }
     }
 
     fn call_supervisor_client<T>(
@@ -129,7 +160,11 @@ impl ClientNode {
     }
 
     fn last_client_request(&self) -> (u32, u64, KvRequest) {
-        *self.host.requests.last().expect("the client has sent a request")
+        *self
+            .host
+            .requests
+            .last()
+            .expect("the client has sent a request")
     }
 
     fn last_client_command(&self) -> KvCommand {
@@ -151,9 +186,16 @@ fn initial_roles_apply_until_the_first_change() {
     node.call_supervisor_client(SupervisorClient::request_assignment);
     assert_eq!(node.last_client_request(), (3, 1 << 32 | 1, READ));
     assert!(node.host.has_timer);
-    assert_eq!(node.receive_response(KvResponse::Done(KvAnswer::Value(None))), Some(initial_roles()));
+    assert_eq!(
+        node.receive_response(KvResponse::Done(KvAnswer::Value(None))),
+        Some(initial_roles())
+    );
     assert!(!node.host.has_timer && node.client.is_idle());
-    assert_eq!(node.receive_response(create_read_response(initial_roles())), None, "a duplicated response");
+    assert_eq!(
+        node.receive_response(create_read_response(initial_roles())),
+        None,
+        "a duplicated response"
+    );
 }
 
 #[test]
@@ -162,10 +204,16 @@ fn response_to_an_earlier_role_query_is_ignored() {
     node.call_supervisor_client(SupervisorClient::request_assignment);
     node.call_supervisor_client(SupervisorClient::request_assignment);
     assert_eq!(node.host.requests.len(), 1);
-    assert_eq!(node.receive_response(create_read_response(initial_roles())), None);
+    assert_eq!(
+        node.receive_response(create_read_response(initial_roles())),
+        None
+    );
     let later = initial_roles().with_next_revision(None, initial_roles().in_sync);
     assert_eq!(
-        (node.host.requests.len(), node.receive_response(create_read_response(later))),
+        (
+            node.host.requests.len(),
+            node.receive_response(create_read_response(later))
+        ),
         (2, Some(later))
     );
 }
@@ -187,7 +235,10 @@ fn initial_roles_are_stored_before_a_change() {
     node.receive_response(KvResponse::Opened(SessionId(7)));
     assert_eq!(
         node.last_client_command().op,
-        KvOp::Create { key: REGISTER, value: initial_roles().encode_assignment() }
+        KvOp::Create {
+            key: REGISTER,
+            value: initial_roles().encode_assignment()
+        }
     );
     node.receive_response(KvResponse::Done(KvAnswer::CasFailed));
     let swap = KvOp::Cas {
@@ -196,8 +247,15 @@ fn initial_roles_are_stored_before_a_change() {
         new: second.encode_assignment(),
     };
     assert_eq!(node.last_client_command().op, swap);
-    assert_eq!(node.client.change.map(|(to, _)| to), Some(second), "the client ignores the second change");
-    assert_eq!(node.receive_response(KvResponse::Done(KvAnswer::Written)), Some(second));
+    assert_eq!(
+        node.client.change.map(|(to, _)| to),
+        Some(second),
+        "the client ignores the second change"
+    );
+    assert_eq!(
+        node.receive_response(KvResponse::Done(KvAnswer::Written)),
+        Some(second)
+    );
     assert!(node.client.change.is_none());
     node.call_supervisor_client(|client, ctx| {
         client.compare_and_swap_assignment(
@@ -206,7 +264,13 @@ fn initial_roles_are_stored_before_a_change() {
             ctx,
         );
     });
-    assert_eq!((node.last_client_command().session, node.last_client_command().sequence), (SessionId(7), 3));
+    assert_eq!(
+        (
+            node.last_client_command().session,
+            node.last_client_command().sequence
+        ),
+        (SessionId(7), 3)
+    );
 }
 
 #[test]
@@ -216,19 +280,28 @@ fn timeout_sends_same_request_to_next_supervisor() {
     let (_, request_id, request) = node.last_client_request();
     for supervisor in [4, 5, 3] {
         node.call_supervisor_client(SupervisorClient::on_timer);
-        assert_eq!(node.last_client_request(), (supervisor, request_id, request));
+        assert_eq!(
+            node.last_client_request(),
+            (supervisor, request_id, request)
+        );
     }
 }
 
 #[test]
 fn client_follows_one_leader_hint_per_timeout() {
     let mut node = ClientNode::new();
-    let hint = |leader: u32| KvResponse::NotLeader { leader: Some(NodeId(leader)) };
+    let hint = |leader: u32| KvResponse::NotLeader {
+        leader: Some(NodeId(leader)),
+    };
     node.call_supervisor_client(SupervisorClient::request_assignment);
     node.receive_response(hint(2));
     assert_eq!(node.last_client_request().0, 5);
     node.receive_response(hint(0));
-    assert_eq!(node.host.requests.len(), 2, "two supervisors that name each other cause no loop");
+    assert_eq!(
+        node.host.requests.len(),
+        2,
+        "two supervisors that name each other cause no loop"
+    );
     node.call_supervisor_client(SupervisorClient::on_timer);
     assert_eq!(node.last_client_request().0, 3);
     node.receive_response(KvResponse::NotLeader { leader: None });
@@ -240,11 +313,16 @@ fn client_follows_one_leader_hint_per_timeout() {
 
 #[test]
 fn client_reads_after_a_change_with_unknown_result() {
-    for response in [KvResponse::SessionEnded, KvResponse::Done(KvAnswer::CasFailed)] {
+    for response in [
+        KvResponse::SessionEnded,
+        KvResponse::Done(KvAnswer::CasFailed),
+    ] {
         let mut node = ClientNode::new();
         let from = initial_roles().with_next_revision(None, initial_roles().in_sync);
         let to = from.with_next_epoch(Some(NodeId(1)), from.in_sync);
-        node.call_supervisor_client(|client, ctx| client.compare_and_swap_assignment(from, to, ctx));
+        node.call_supervisor_client(|client, ctx| {
+            client.compare_and_swap_assignment(from, to, ctx)
+        });
         node.receive_response(KvResponse::Opened(SessionId(7)));
         assert_eq!(node.receive_response(response), None);
         assert!(node.client.change.is_some());
@@ -266,7 +344,10 @@ fn client_ignores_responses_to_cancelled_requests() {
     });
     node.call_supervisor_client(SupervisorClient::cancel_requests);
     assert!(node.client.change.is_none() && !node.host.has_timer);
-    assert_eq!(node.receive_response(KvResponse::Opened(SessionId(7))), None);
+    assert_eq!(
+        node.receive_response(KvResponse::Opened(SessionId(7))),
+        None
+    );
     node.call_supervisor_client(SupervisorClient::on_timer);
     assert_eq!(node.host.requests.len(), 1);
 }
@@ -276,7 +357,10 @@ fn requests_to_the_same_node_do_not_use_the_network() {
     let mut client = SupervisorClient::new(vec![NodeId(0)], SimDuration::from_ms(500), 0, 3);
     let mut host = RecordingHost::default();
     client.request_assignment(&mut host);
-    assert_eq!((client.local_request.take(), client.local_request.take()), (Some((1, READ)), None));
+    assert_eq!(
+        (client.local_request.take(), client.local_request.take()),
+        (Some((1, READ)), None)
+    );
     assert!(host.requests.is_empty());
 }
 
@@ -350,7 +434,8 @@ impl Simulation {
                 }
             }
             RandomEvent::Timer(which) => {
-                self.nodes[usize::from(which) % 3].call_supervisor_client(SupervisorClient::on_timer);
+                self.nodes[usize::from(which) % 3]
+                    .call_supervisor_client(SupervisorClient::on_timer);
             }
             RandomEvent::Read(which) => {
                 let node = usize::from(which) % 3;
@@ -361,8 +446,9 @@ impl Simulation {
                 let node = usize::from(which) % 3;
                 let from = self.known[node];
                 let to = from.with_next_epoch(Some(NodeId(node as u32)), from.in_sync);
-                self.nodes[node]
-                    .call_supervisor_client(|client, ctx| client.compare_and_swap_assignment(from, to, ctx));
+                self.nodes[node].call_supervisor_client(|client, ctx| {
+                    client.compare_and_swap_assignment(from, to, ctx)
+                });
             }
             RandomEvent::EndSessions => {
                 for _ in 0..4 {
@@ -420,10 +506,19 @@ fn clients_tolerate_delayed_and_duplicated_messages() {
             simulation.execute_event(event);
         }
         let revisions = simulation.assignments.windows(2);
-        let are_consecutive = revisions.into_iter().all(|two| two[1].revision == two[0].revision + 1);
-        assert!(are_consecutive, "each change replaces the latest assignment: {:?}", simulation.assignments);
+        let are_consecutive = revisions
+            .into_iter()
+            .all(|two| two[1].revision == two[0].revision + 1);
+        assert!(
+            are_consecutive,
+            "each change replaces the latest assignment: {:?}",
+            simulation.assignments
+        );
         completed += simulation.completed;
         changes += simulation.assignments.len() - 1;
     }
-    assert!(completed > 1_000 && changes > 500, "{completed} completed, {changes} changes");
+    assert!(
+        completed > 1_000 && changes > 500,
+        "{completed} completed, {changes} changes"
+    );
 }

@@ -22,11 +22,17 @@ fn deliver_vote_request(node: &mut Raft, host: &mut RecordingHost) {
     node.on_message(NodeId(1), ballot, host);
 }
 
-const VOTE: DiskRecord = DiskRecord::Vote { term: Term(3), voted_for: Some(NodeId(2)) };
+const VOTE: DiskRecord = DiskRecord::Vote {
+    term: Term(3),
+    voted_for: Some(NodeId(2)),
+};
 
 #[test]
 fn restart_recovers_term_and_log() {
-    let entry = |term| Entry { term: Term(term), command: Command::Noop };
+    let entry = |term| Entry {
+        term: Term(term),
+        command: Command::Noop,
+    };
     let entries = |first, entries: &[Entry]| DiskRecord::Entries {
         first: LogIndex(first),
         entries: entries.into(),
@@ -39,8 +45,15 @@ fn restart_recovers_term_and_log() {
         Ok(entries(2, &[entry(3)])),
     ];
     let (node, host) = start_node_with_records(records);
-    assert_eq!((node.term, node.log.last_index(), node.log.last_term()), (Term(3), LogIndex(2), Term(3)));
-    assert_eq!(node.commit_index, LogIndex(0), "no record contains a commit index");
+    assert_eq!(
+        (node.term, node.log.last_index(), node.log.last_term()),
+        (Term(3), LogIndex(2), Term(3))
+    );
+    assert_eq!(
+        node.commit_index,
+        LogIndex(0),
+        "no record contains a commit index"
+    );
     assert_eq!(host.timers, [Timer::Election], "it is a follower");
 }
 
@@ -48,7 +61,10 @@ fn restart_recovers_term_and_log() {
 fn torn_record_at_the_end_is_ignored() {
     let (mut node, mut host) = start_node_with_records(vec![Ok(VOTE), Err(Damaged::Torn)]);
     deliver_vote_request(&mut node, &mut host);
-    assert!(matches!(host.sent[..], [Message::Vote { granted: true, .. }]));
+    assert!(matches!(
+        host.sent[..],
+        [Message::Vote { granted: true, .. }]
+    ));
 }
 
 #[test]
@@ -75,7 +91,10 @@ fn failed_write_stops_the_node() {
 fn create_candidate(parallel_vote: bool) -> (Raft, RecordingHost) {
     let mut host = RecordingHost::default();
     let boot = Boot::new(BootKind::Restart, 1, vec![(JournalId(0), vec![Ok(VOTE)])]);
-    let config = RaftConfig { parallel_vote, ..RaftConfig::with_node_count(5) };
+    let config = RaftConfig {
+        parallel_vote,
+        ..RaftConfig::with_node_count(5)
+    };
     let mut node = Raft::start(&config, boot, &mut host);
     node.on_timer(Timer::Election, &mut host);
     (node, host)
@@ -83,7 +102,11 @@ fn create_candidate(parallel_vote: bool) -> (Raft, RecordingHost) {
 
 fn grant_votes(node: &mut Raft, from: impl IntoIterator<Item = u32>, host: &mut RecordingHost) {
     for from in from {
-        let vote = Message::Vote { term: node.term, granted: true, pre: false };
+        let vote = Message::Vote {
+            term: node.term,
+            granted: true,
+            pre: false,
+        };
         node.on_message(NodeId(from), vote, host);
     }
 }
@@ -94,7 +117,11 @@ fn candidate_counts_its_own_vote_after_the_disk_write() {
     let (mut node, mut host) = create_candidate(false);
     assert_eq!((host.sent.len(), host.immediate), (4, 0));
     grant_votes(&mut node, [1, 2], &mut host);
-    assert_eq!(node.leads(), Some(4), "messages of the leader wait for the disk");
+    assert_eq!(
+        node.leads(),
+        Some(4),
+        "messages of the leader wait for the disk"
+    );
 
     let (mut node, mut host) = create_candidate(true);
     assert_eq!((host.sent.len(), host.immediate), (4, 4));
@@ -123,7 +150,10 @@ fn vote_requests_wait_for_unsynced_entries() {
         term: Term(4),
         prev_index: LogIndex(0),
         prev_term: Term(0),
-        entries: Entries::One(Entry { term: Term(4), command: Command::Noop }),
+        entries: Entries::One(Entry {
+            term: Term(4),
+            command: Command::Noop,
+        }),
         commit: LogIndex(0),
         round: 0,
     };

@@ -46,14 +46,18 @@ impl UncompactedLog {
         let end = self.terms.len();
         let terms = (0..end + 3).all(|i| {
             let first = self.term_at(i).map_or(end + 1, |term| {
-                self.remaining_indices().find(|at| self.term_at(*at) >= Some(term)).unwrap_or(end + 1)
+                self.remaining_indices()
+                    .find(|at| self.term_at(*at) >= Some(term))
+                    .unwrap_or(end + 1)
             });
             log.term_at_index(index(i)).map(|term| term.0) == self.term_at(i)
                 && log.entries_from(index(i), 1).is_empty() != self.remaining_indices().contains(&i)
                 && log.first_index_with_same_term(index(i)) == index(first)
         });
         let last_of_terms = (0..self.terms.last().unwrap_or(&0) + 2).all(|term| {
-            let last = (self.base..=end).rev().find(|at| self.term_at(*at) == Some(term));
+            let last = (self.base..=end)
+                .rev()
+                .find(|at| self.term_at(*at) == Some(term));
             log.last_index_of_term(Term(term)) == last.map(index)
         });
         terms
@@ -62,7 +66,11 @@ impl UncompactedLog {
             && Some(log.last_term().0) == self.term_at(end)
             && log.base == (index(self.base), Term(self.term_at(self.base).unwrap()))
             && log.entries_from(index(self.base + 1), usize::MAX).len() == end - self.base
-            && log.entries.iter().map(|entry| entry.term.0).eq(self.terms[self.base..].iter().copied())
+            && log
+                .entries
+                .iter()
+                .map(|entry| entry.term.0)
+                .eq(self.terms[self.base..].iter().copied())
     }
 }
 

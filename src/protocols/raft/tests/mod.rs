@@ -12,14 +12,19 @@ use super::*;
 use crate::base::{ClientId, JournalId, NodeId, SimDuration, SimTime, Ticket};
 use crate::monitor::LogEvent;
 use crate::process::{Boot, BootKind, Process, ProcessHost, RequestId, SendTiming};
-use crate::replication::{Configuration, KvCommand, KvOp, KvRequest, KvResponse, NodeSet, SessionId};
+use crate::replication::{
+    Configuration, KvCommand, KvOp, KvRequest, KvResponse, NodeSet, SessionId,
+};
 
 fn five_node_config() -> RaftConfig {
     RaftConfig::with_node_count(5)
 }
 
 fn config_with_planted_bug(bug: Bug) -> RaftConfig {
-    RaftConfig { bugs: RaftBugs::from_bug(bug), ..five_node_config() }
+    RaftConfig {
+        bugs: RaftBugs::from_bug(bug),
+        ..five_node_config()
+    }
 }
 
 #[derive(Default)]
@@ -85,7 +90,10 @@ struct TestNode {
 
 impl TestNode {
     fn start_node(config: RaftConfig, kind: BootKind, records: Vec<DiskRecord>) -> TestNode {
-        let mut host = RecordingHost { journal: records.clone(), ..RecordingHost::default() };
+        let mut host = RecordingHost {
+            journal: records.clone(),
+            ..RecordingHost::default()
+        };
         let records = records.into_iter().map(Ok).collect();
         let boot = Boot::new(kind, 1, vec![(JournalId(0), records)]);
         let raft = Raft::start(&config, boot, &mut host);
@@ -94,11 +102,17 @@ impl TestNode {
 
     /// The log has an entry for each element of `terms`.
     fn start_with_log(config: RaftConfig, term: u64, terms: &[u64]) -> TestNode {
-        let vote = DiskRecord::Vote { term: Term(term), voted_for: None };
+        let vote = DiskRecord::Vote {
+            term: Term(term),
+            voted_for: None,
+        };
         let mut node = TestNode::start_node(
             config,
             BootKind::Restart,
-            vec![vote, create_entries_record(1, &create_noop_entries(terms), 0)],
+            vec![
+                vote,
+                create_entries_record(1, &create_noop_entries(terms), 0),
+            ],
         );
         node.host.timers.clear();
         node
@@ -109,7 +123,14 @@ impl TestNode {
         let mut node = TestNode::start_with_log(config, term, terms);
         node.expire_timer(Timer::Election);
         for from in [1, 2] {
-            node.receive_message(from, Message::Vote { term: Term(term + 1), granted: true, pre: false });
+            node.receive_message(
+                from,
+                Message::Vote {
+                    term: Term(term + 1),
+                    granted: true,
+                    pre: false,
+                },
+            );
         }
         assert_eq!(node.raft.leads(), Some(term + 1));
         node
@@ -140,7 +161,8 @@ impl TestNode {
     /// Returns the responses that the node sends to clients.
     fn send_request(&mut self, request: KvRequest) -> Vec<KvResponse> {
         self.host.replies.clear();
-        self.raft.on_request(ClientId(0), RequestId(0), request, &mut self.host);
+        self.raft
+            .on_request(ClientId(0), RequestId(0), request, &mut self.host);
         self.host.replies.clone()
     }
 
@@ -151,7 +173,14 @@ impl TestNode {
     /// The follower's log matches the leader's log up to `index`.
     fn acknowledge_entries(&mut self, from: u32, index: u64, round: u64) -> Vec<Message> {
         let result = AppendResult::Matched(LogIndex(index));
-        self.receive_message(from, Message::Appended { term: self.raft.term, round, result })
+        self.receive_message(
+            from,
+            Message::Appended {
+                term: self.raft.term,
+                round,
+                result,
+            },
+        )
     }
 
     fn set_time_ms(&mut self, ms: u64) {
@@ -159,12 +188,20 @@ impl TestNode {
     }
 
     fn terms_in_log(&self) -> Vec<u64> {
-        self.raft.log.entries.iter().map(|entry| entry.term.0).collect()
+        self.raft
+            .log
+            .entries
+            .iter()
+            .map(|entry| entry.term.0)
+            .collect()
     }
 }
 
 fn create_noop_entry(term: u64) -> Entry {
-    Entry { term: Term(term), command: Command::Noop }
+    Entry {
+        term: Term(term),
+        command: Command::Noop,
+    }
 }
 
 fn create_noop_entries(terms: &[u64]) -> Vec<Entry> {
@@ -172,16 +209,34 @@ fn create_noop_entries(terms: &[u64]) -> Vec<Entry> {
 }
 
 fn create_entries_record(first: u64, entries: &[Entry], commit: u64) -> DiskRecord {
-    DiskRecord::Entries { first: LogIndex(first), entries: entries.into(), commit: LogIndex(commit) }
+    DiskRecord::Entries {
+        first: LogIndex(first),
+        entries: entries.into(),
+        commit: LogIndex(commit),
+    }
 }
 
-fn create_vote_request(ballot: VoteKind, term: u64, (last_term, last_index): (u64, u64)) -> Message {
+fn create_vote_request(
+    ballot: VoteKind,
+    term: u64,
+    (last_term, last_index): (u64, u64),
+) -> Message {
     let (last_index, last_term) = (LogIndex(last_index), Term(last_term));
-    Message::RequestVote { term: Term(term), ballot, last_index, last_term }
+    Message::RequestVote {
+        term: Term(term),
+        ballot,
+        last_index,
+        last_term,
+    }
 }
 
 /// `prev` contains the term and the index of the previous entry.
-fn create_append_entries_message(term: u64, prev: (u64, u64), entries: &[Entry], commit: u64) -> Message {
+fn create_append_entries_message(
+    term: u64,
+    prev: (u64, u64),
+    entries: &[Entry],
+    commit: u64,
+) -> Message {
     Message::AppendEntries {
         term: Term(term),
         prev_index: LogIndex(prev.1),
@@ -201,5 +256,9 @@ fn create_node_set(nodes: &[u32]) -> NodeSet {
 }
 
 fn create_write_command(session: u32, sequence: u32, value: i64) -> KvCommand {
-    KvCommand { session: SessionId(session), sequence, op: KvOp::Write { key: 0, value } }
+    KvCommand {
+        session: SessionId(session),
+        sequence,
+        op: KvOp::Write { key: 0, value },
+    }
 }

@@ -3,7 +3,11 @@
 use super::*;
 
 fn create_append_entries_response(term: u64, result: AppendResult) -> Vec<Message> {
-    vec![Message::Appended { term: Term(term), round: 0, result }]
+    vec![Message::Appended {
+        term: Term(term),
+        round: 0,
+        result,
+    }]
 }
 
 fn create_successful_append_result(index: u64) -> AppendResult {
@@ -18,7 +22,11 @@ fn leader_commits_only_entries_of_its_own_term() {
     for follower in [1, 2, 3] {
         node.acknowledge_entries(follower, 2, 0);
     }
-    assert_eq!(node.raft.commit_index, LogIndex(0), "a majority stores it, but it can still be replaced");
+    assert_eq!(
+        node.raft.commit_index,
+        LogIndex(0),
+        "a majority stores it, but it can still be replaced"
+    );
     node.complete_disk_write(own);
     node.acknowledge_entries(1, 3, 0);
     assert_eq!(node.raft.commit_index, LogIndex(0));
@@ -34,7 +42,11 @@ fn leader_counts_its_own_entry_after_the_disk_write() {
     node.acknowledge_entries(2, 1, 0);
     assert_eq!(node.raft.commit_index, LogIndex(0));
     node.acknowledge_entries(3, 1, 0);
-    assert_eq!(node.raft.commit_index, LogIndex(1), "three followers are a majority");
+    assert_eq!(
+        node.raft.commit_index,
+        LogIndex(1),
+        "three followers are a majority"
+    );
 }
 
 /// The disk write completes after a later leader has replaced the entry.
@@ -42,10 +54,20 @@ fn leader_counts_its_own_entry_after_the_disk_write() {
 fn disk_write_of_an_earlier_term_does_not_count() {
     let mut node = TestNode::start_as_elected_leader(five_node_config(), 4, &[]);
     let stale = node.host.writes - 1;
-    node.receive_message(1, create_append_entries_message(6, (0, 0), &[create_noop_entry(6)], 0));
+    node.receive_message(
+        1,
+        create_append_entries_message(6, (0, 0), &[create_noop_entry(6)], 0),
+    );
     node.expire_timer(Timer::Election);
     for from in [1, 2] {
-        node.receive_message(from, Message::Vote { term: Term(7), granted: true, pre: false });
+        node.receive_message(
+            from,
+            Message::Vote {
+                term: Term(7),
+                granted: true,
+                pre: false,
+            },
+        );
     }
     let own = node.host.writes - 1;
     node.acknowledge_entries(1, 2, 0);
@@ -65,7 +87,11 @@ fn only_a_conflict_truncates_the_log() {
         node.receive_message(1, late),
         create_append_entries_response(3, create_successful_append_result(1))
     );
-    assert_eq!((node.terms_in_log(), node.host.writes), (vec![1, 1, 3], before), "nothing is written");
+    assert_eq!(
+        (node.terms_in_log(), node.host.writes),
+        (vec![1, 1, 3], before),
+        "nothing is written"
+    );
     let partly_new = create_append_entries_message(4, (1, 1), &create_noop_entries(&[1, 3, 4]), 0);
     assert_eq!(
         node.receive_message(1, partly_new),
@@ -85,11 +111,25 @@ fn only_a_conflict_truncates_the_log() {
 fn follower_commits_only_entries_that_match_the_leader() {
     let mut node = TestNode::start_with_log(five_node_config(), 3, &[1, 1, 2]);
     node.receive_message(1, create_append_entries_message(3, (1, 2), &[], 9));
-    assert_eq!(node.raft.commit_index, LogIndex(2), "the third entry may differ from the leader's");
-    node.receive_message(1, create_append_entries_message(3, (1, 2), &create_noop_entries(&[3, 3]), 3));
-    assert_eq!((node.raft.commit_index, node.terms_in_log()), (LogIndex(3), vec![1, 1, 3, 3]));
+    assert_eq!(
+        node.raft.commit_index,
+        LogIndex(2),
+        "the third entry may differ from the leader's"
+    );
+    node.receive_message(
+        1,
+        create_append_entries_message(3, (1, 2), &create_noop_entries(&[3, 3]), 3),
+    );
+    assert_eq!(
+        (node.raft.commit_index, node.terms_in_log()),
+        (LogIndex(3), vec![1, 1, 3, 3])
+    );
     node.receive_message(1, create_append_entries_message(3, (1, 1), &[], 1));
-    assert_eq!(node.raft.commit_index, LogIndex(3), "the commit index never decreases");
+    assert_eq!(
+        node.raft.commit_index,
+        LogIndex(3),
+        "the commit index never decreases"
+    );
 }
 
 /// See Raft §5.3.
@@ -130,37 +170,68 @@ fn leader_skips_conflicting_terms_and_ignores_late_conflicts() {
     };
     // The leader has no entry of term 2, so all entries of term 2 conflict.
     assert_eq!(prev(&node.receive_message(1, conflict(4, 2, 3))), Some(2));
-    assert_eq!(prev(&node.receive_message(1, conflict(4, 2, 3))), None, "duplicated");
+    assert_eq!(
+        prev(&node.receive_message(1, conflict(4, 2, 3))),
+        None,
+        "duplicated"
+    );
     // The logs may match up to the leader's last entry of term 1.
     assert_eq!(prev(&node.receive_message(2, conflict(4, 1, 1))), Some(2));
     node.acknowledge_entries(1, 5, 0);
-    assert_eq!(prev(&node.receive_message(1, conflict(3, 2, 1))), None, "sent before the logs matched");
+    assert_eq!(
+        prev(&node.receive_message(1, conflict(3, 2, 1))),
+        None,
+        "sent before the logs matched"
+    );
 }
 
 /// With `activation = "apply"`, a restarted node needs the commit index to find the voters.
 #[test]
 fn commit_index_survives_a_restart() {
     let mut node = TestNode::start_with_log(five_node_config(), 3, &[]);
-    node.receive_message(1, create_append_entries_message(3, (0, 0), &create_noop_entries(&[1, 1]), 1));
-    node.receive_message(1, create_append_entries_message(3, (1, 2), &create_noop_entries(&[3]), 2));
+    node.receive_message(
+        1,
+        create_append_entries_message(3, (0, 0), &create_noop_entries(&[1, 1]), 1),
+    );
+    node.receive_message(
+        1,
+        create_append_entries_message(3, (1, 2), &create_noop_entries(&[3]), 2),
+    );
     let node = TestNode::start_node(five_node_config(), BootKind::Restart, node.host.journal);
-    assert_eq!((node.raft.commit_index, node.terms_in_log()), (LogIndex(2), vec![1, 1, 3]));
+    assert_eq!(
+        (node.raft.commit_index, node.terms_in_log()),
+        (LogIndex(2), vec![1, 1, 3])
+    );
     let cut = TestNode::start_node(
         five_node_config(),
         BootKind::Restart,
         vec![create_entries_record(1, &create_noop_entries(&[1]), 9)],
     );
-    assert_eq!(cut.raft.commit_index, LogIndex(1), "limited to the last entry");
+    assert_eq!(
+        cut.raft.commit_index,
+        LogIndex(1),
+        "limited to the last entry"
+    );
 }
 
 #[test]
 fn delayed_entries_in_the_snapshot_are_acknowledged() {
-    let config = RaftConfig { snapshot_after: 3, snapshot_keep: 0, ..five_node_config() };
+    let config = RaftConfig {
+        snapshot_after: 3,
+        snapshot_keep: 0,
+        ..five_node_config()
+    };
     let mut node = TestNode::start_with_log(config, 3, &[]);
-    node.receive_message(1, create_append_entries_message(3, (0, 0), &create_noop_entries(&[1, 1, 3, 3]), 3));
+    node.receive_message(
+        1,
+        create_append_entries_message(3, (0, 0), &create_noop_entries(&[1, 1, 3, 3]), 3),
+    );
     assert_eq!(node.raft.log.base, (LogIndex(3), Term(3)));
     assert_eq!(
-        node.receive_message(1, create_append_entries_message(3, (1, 1), &create_noop_entries(&[1, 3]), 1)),
+        node.receive_message(
+            1,
+            create_append_entries_message(3, (1, 1), &create_noop_entries(&[1, 3]), 1)
+        ),
         create_append_entries_response(3, create_successful_append_result(3))
     );
     assert_eq!(
